@@ -1,0 +1,1 @@
+//! Old history of a database as Parquet files in an object store.

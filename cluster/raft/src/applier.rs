@@ -13,6 +13,7 @@ use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftSnapshotBuilder, Sn
 
 use crate::blocking::run_blocking;
 use crate::format::entry_bytes;
+use crate::progress::Progress;
 use crate::state_machine::{Applied, SnapshotInstaller, StateMachine};
 use crate::types::{LogId, Member, MemberId, StoredMembership, Types};
 use openraft::vote::leader_id_std::CommittedLeaderId;
@@ -40,6 +41,7 @@ pub(crate) enum SnapshotData {
 pub(crate) struct Applier {
     machine: Arc<dyn StateMachine>,
     applied: Option<Applied>,
+    pub(crate) progress: Arc<Progress>,
 }
 
 impl Applier {
@@ -47,7 +49,13 @@ impl Applier {
         // A crash may have left commands that are applied, but not durable.
         run_blocking(|| machine.sync())?;
         let applied = run_blocking(|| machine.applied())?;
-        Ok(Self { machine, applied })
+        let progress = Arc::new(Progress::default());
+        progress.on_applied(applied.as_ref().map_or(0, |applied| applied.last.index));
+        Ok(Self {
+            machine,
+            applied,
+            progress,
+        })
     }
 
     fn apply_run<Rt: AsyncRuntime>(&mut self, run: Run<Rt>) -> io::Result<()> {
@@ -56,6 +64,7 @@ impl Applier {
         };
         let mut applied = Applied::after(self.applied.as_ref(), last, run.membership);
         applied.member_id_max = applied.member_id_max.max(run.member_id_max);
+        self.progress.on_committed(last.index);
         let replies = run_blocking(|| self.machine.apply(&run.commands, &applied))?;
         if replies.len() != run.commands.len() {
             let (found, expected) = (replies.len(), run.commands.len());
@@ -64,6 +73,7 @@ impl Applier {
             return Err(io::Error::other(cause));
         }
         self.applied = Some(applied);
+        self.progress.on_applied(last.index);
         let mut replies = replies.into_iter();
         for (kind, responder) in run.responders {
             let reply = match kind {
@@ -195,6 +205,7 @@ impl<Rt: AsyncRuntime> RaftStateMachine<Types<Rt>> for Applier {
             installer.install(&applied).map(|()| applied)
         })?;
         self.applied = Some(applied);
+        self.progress.on_applied(last.index);
         Ok(())
     }
 

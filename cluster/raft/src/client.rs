@@ -21,6 +21,7 @@ use crate::applier::{SnapshotData, SnapshotOf};
 use crate::blocking::run_blocking;
 use crate::heartbeat::Heartbeats;
 use crate::message::{Append, AppendOutcome, Campaign, Chunk, Message, Request, Response};
+use crate::progress::Progress;
 use crate::state_machine::Snapshot;
 use crate::transport::{CallError, Class, Peer, Transport};
 use crate::types::{GroupId, Member, MemberId, Types, Vote};
@@ -34,6 +35,7 @@ pub(crate) struct Network<Rt> {
     pub(crate) group: GroupId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) heartbeats: Arc<Heartbeats<Rt>>,
+    pub(crate) progress: Arc<Progress>,
 }
 
 impl<Rt: AsyncRuntime> Network<Rt> {
@@ -43,6 +45,7 @@ impl<Rt: AsyncRuntime> Network<Rt> {
             group: self.group,
             peer: Peer { id, member },
             class,
+            progress: Arc::clone(&self.progress),
             transport: Arc::clone(&self.transport),
             heartbeats: Arc::clone(&self.heartbeats),
         }
@@ -71,6 +74,7 @@ pub(crate) struct Client<Rt> {
     peer: Peer,
     /// Class of requests with entries, or without them.
     class: Class,
+    progress: Arc<Progress>,
     transport: Arc<dyn Transport>,
     heartbeats: Arc<Heartbeats<Rt>>,
 }
@@ -81,6 +85,7 @@ impl<Rt> Clone for Client<Rt> {
             group: self.group,
             peer: self.peer.clone(),
             class: self.class,
+            progress: Arc::clone(&self.progress),
             transport: Arc::clone(&self.transport),
             heartbeats: Arc::clone(&self.heartbeats),
         }
@@ -110,6 +115,9 @@ impl<Rt: AsyncRuntime> Client<Rt> {
         &self,
         request: AppendEntriesRequest<Types<Rt>>,
     ) -> Result<AppendEntriesResponse<Types<Rt>>, RPCError<Types<Rt>>> {
+        if let Some(committed) = request.leader_commit {
+            self.progress.on_committed(committed.index);
+        }
         let append = Append::new(request).map_err(unreachable)?;
         if self.class == Class::Control {
             let outcome = self.heartbeats.call(self.peer.clone(), self.group, append);

@@ -9,13 +9,15 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::impls::OneshotResponder;
 use openraft::raft::linearizable_read::{Linearizer, ReadLogId};
+use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft::{
     AsyncRuntime, ChangeMembers, Config, Precondition, Raft, ReadPolicy, ServerState,
     SnapshotPolicy,
 };
 use openraft_rt_tokio::TokioRuntime;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::applier::Applier;
 use crate::compaction::erase_applied;
@@ -23,6 +25,7 @@ use crate::error::{MembershipError, ProposeError, ReadError, leader, stopped};
 use crate::format::LogPosition;
 use crate::log::GroupLog;
 use crate::message::{APPEND_COUNT_MAX, Message, Request, Response};
+use crate::progress::Progress;
 use crate::state_machine::StateMachine;
 use crate::transport::{Class, Peer, Transport};
 use crate::types::{COMMAND_BYTES_MAX, Command, GroupId, LogId, Member, MemberId, Types};
@@ -118,6 +121,7 @@ pub struct Group<Rt: AsyncRuntime = TokioRuntime> {
     pub(crate) raft: Raft<Types<Rt>, Applier>,
     pub(crate) log: GroupLog,
     pub(crate) machine: Arc<dyn StateMachine>,
+    pub(crate) progress: Arc<Progress>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) proposed_memory: Arc<Semaphore>,
     pub(crate) election_timeout: Duration,
@@ -130,6 +134,7 @@ impl<Rt: AsyncRuntime> Clone for Group<Rt> {
             raft: self.raft.clone(),
             log: self.log.clone(),
             machine: Arc::clone(&self.machine),
+            progress: Arc::clone(&self.progress),
             transport: Arc::clone(&self.transport),
             proposed_memory: Arc::clone(&self.proposed_memory),
             election_timeout: self.election_timeout,
@@ -163,19 +168,52 @@ impl<Rt: AsyncRuntime> Group<Rt> {
     /// is dropped, the command may be applied all the same.
     pub async fn propose(&self, command: impl Into<Bytes>) -> Result<Vec<u8>, ProposeError> {
         let command = command.into();
-        let bytes = command.len();
-        if bytes > COMMAND_BYTES_MAX {
-            return Err(ProposeError::TooLong { bytes });
-        }
-        let kibibytes = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
-        let _memory = self
-            .proposed_memory
-            .acquire_many(kibibytes.min(PROPOSED_KIBIBYTES_MAX))
-            .await;
+        let _memory = self.reserve_memory(command.len()).await?;
         let written = self.raft.client_write(Command(command)).await;
         written
             .map(|response| response.data)
             .map_err(ProposeError::new)
+    }
+
+    /// Like [`Self::propose`], but only as the leader of this term. So the command is either applied before
+    /// all commands of later terms, or never.
+    pub async fn propose_in_term(
+        &self,
+        term: u64,
+        command: impl Into<Bytes>,
+    ) -> Result<Vec<u8>, ProposeError> {
+        let command = command.into();
+        let _memory = self.reserve_memory(command.len()).await?;
+        let (responder, response) = OneshotResponder::new_pair();
+        let write = self.raft.write(Command(command)).responder(responder);
+        let queued = write.with_leader(CommittedLeaderId::new(term)).await;
+        queued.map_err(|fatal| ProposeError::Stopped(stopped(&fatal)))?;
+        let written = response.await.map_err(|_| ProposeError::Unknown)?;
+        written
+            .map(|response| response.data)
+            .map_err(|error| ProposeError::new::<Rt>(RaftError::APIError(error)))
+    }
+
+    /// Waits until there is memory for a command of this length.
+    async fn reserve_memory(&self, bytes: usize) -> Result<SemaphorePermit<'_>, ProposeError> {
+        if bytes > COMMAND_BYTES_MAX {
+            return Err(ProposeError::TooLong { bytes });
+        }
+        let kibibytes = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
+        let kibibytes = kibibytes.min(PROPOSED_KIBIBYTES_MAX);
+        let memory = self.proposed_memory.acquire_many(kibibytes).await;
+        Ok(memory.expect("the semaphore is never closed"))
+    }
+
+    /// Returns the read index of a leader that holds a lease and has committed an entry in its term: no
+    /// member has applied a later entry.
+    pub fn commit_index(&self) -> u64 {
+        self.progress.commit_index()
+    }
+
+    /// Waits until the state machine of this member has applied the entry with this index.
+    pub async fn wait_until_applied(&self, index: u64) {
+        self.progress.wait_until_applied(index).await;
     }
 
     /// Waits until the state machine of this member has all commands that any client had a reply to
@@ -213,8 +251,13 @@ impl<Rt: AsyncRuntime> Group<Rt> {
     /// Asks a majority whether this member still leads the group. Unlike [`Self::wait_for_read`], it does
     /// not wait for the state machine.
     pub async fn confirm_leadership(&self) -> bool {
+        self.confirm_term().await.is_some()
+    }
+
+    /// Like [`Self::confirm_leadership`], but returns the term in which this member leads the group.
+    pub async fn confirm_term(&self) -> Option<u64> {
         let read = self.raft.get_read_linearizer(ReadPolicy::ReadIndex);
-        read.await.is_ok()
+        Some(read.await.ok()?.read_log_id().committed_leader_id().term)
     }
 
     /// Returns an id that no member of the group has ever had.

@@ -38,6 +38,7 @@ pub(crate) struct Inner<Rt: AsyncRuntime> {
     transfers: Mutex<BTreeMap<GroupId, Transfer>>,
     proposed_memory: Arc<Semaphore>,
     service: OnceLock<Arc<dyn RequestHandler>>,
+    forwarded: OnceLock<Arc<dyn RequestHandler>>,
 }
 
 /// Handler for requests between members beside those of Raft. They share its connections.
@@ -77,6 +78,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             transfers: Mutex::default(),
             proposed_memory: Arc::new(Semaphore::new(PROPOSED_KIBIBYTES_MAX as usize)),
             service: OnceLock::new(),
+            forwarded: OnceLock::new(),
         });
         // Ends with the host.
         drop(Rt::spawn(compact(Arc::downgrade(&inner), compaction)));
@@ -105,7 +107,10 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         let election_timeout = config.election_timeout_max;
         let config = config.validate().map_err(io::Error::other);
         let log = self.0.logs.group(id).map_err(unreadable)?;
+        let applier = Applier::new(Arc::clone(&machine)).map_err(unreadable)?;
+        let progress = Arc::clone(&applier.progress);
         let network = Network {
+            progress: Arc::clone(&progress),
             group: id,
             transport: Arc::clone(&self.0.transport),
             heartbeats: Arc::clone(&self.0.heartbeats),
@@ -115,7 +120,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             Arc::new(config.map_err(unreadable)?),
             network,
             log.clone(),
-            Applier::new(Arc::clone(&machine)).map_err(unreadable)?,
+            applier,
         );
         let stopped = |fatal: Fatal<Types<Rt>>| unreadable(io::Error::other(fatal.to_string()));
         let raft = raft.await.map_err(stopped)?;
@@ -124,6 +129,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             raft,
             log,
             machine,
+            progress,
             transport: Arc::clone(&self.0.transport),
             proposed_memory: Arc::clone(&self.0.proposed_memory),
             election_timeout: std::time::Duration::from_millis(election_timeout),
@@ -154,6 +160,16 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
 
     pub(crate) fn service(&self) -> Option<Arc<dyn RequestHandler>> {
         self.0.service.get().cloned()
+    }
+
+    /// Sets the handler for requests that other members [forward](TcpNetwork::forward).
+    pub fn set_forwarded_handler(&self, handler: Arc<dyn RequestHandler>) {
+        let is_first = self.0.forwarded.set(handler).is_ok();
+        debug_assert!(is_first, "a member has one handler");
+    }
+
+    pub(crate) fn forwarded_handler(&self) -> Option<Arc<dyn RequestHandler>> {
+        self.0.forwarded.get().cloned()
     }
 
     /// Returns a running group.

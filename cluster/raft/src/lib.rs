@@ -46,6 +46,7 @@ mod heartbeat;
 mod host;
 mod log;
 mod message;
+mod progress;
 mod server;
 #[cfg(test)]
 mod simulation;
@@ -59,10 +60,10 @@ pub use format::{LogPosition, MEMBER_COUNT_MAX};
 pub use group::{ElectionTiming, Group, GroupStatus, Role};
 pub use host::{RaftHost, RequestHandler};
 pub use log::LogStore;
-pub use message::SERVICE_BYTES_MAX;
+pub use message::{FORWARDED_BYTES_MAX, SERVICE_BYTES_MAX};
 pub use state_machine::{
     Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine,
 };
 pub use tcp::TcpNetwork;
-pub use transport::Peer;
+pub use transport::{Channel, Peer};
 pub use types::{ADDRESS_BYTES_MAX, COMMAND_BYTES_MAX, GroupId, Member, MemberId};

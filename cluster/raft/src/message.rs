@@ -28,6 +28,9 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = COMMAND_BYTES_MAX + 4 * 1024 * 1024;
 /// fail. Too high: a response takes much memory.
 pub const SERVICE_BYTES_MAX: usize = 64 * 1024;
 
+/// Maximum length of a forwarded request: the longest command, with its envelope.
+pub const FORWARDED_BYTES_MAX: usize = COMMAND_BYTES_MAX + 1024 * 1024;
+
 /// Message from one member to another.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Message {
@@ -37,6 +40,8 @@ pub(crate) enum Message {
     Heartbeats(List<(GroupId, Append), HEARTBEAT_COUNT_MAX>),
     /// Request of the layer above.
     Service(codec::Bytes<SERVICE_BYTES_MAX>),
+    /// Request that the layer above forwards for a client.
+    Forwarded(codec::Bytes<FORWARDED_BYTES_MAX>),
 }
 
 impl Canonical for Message {

@@ -4,6 +4,8 @@
 //! candidate or leader that it names. A member that breaks the rules of Raft can still corrupt its
 //! groups.
 
+use std::sync::Arc;
+
 use openraft::raft::TransferLeaderRequest;
 use openraft::{AsyncRuntime, ReadPolicy, SnapshotMeta};
 use pyralog_primitives::codec::{self, List};
@@ -11,7 +13,7 @@ use pyralog_primitives::codec::{self, List};
 use crate::applier::{SnapshotData, SnapshotOf};
 use crate::blocking::run_blocking;
 use crate::group::Group;
-use crate::host::RaftHost;
+use crate::host::{RaftHost, RequestHandler};
 use crate::message::{Append, AppendOutcome, Message, Request, Response, TransferOutcome};
 use crate::state_machine::{Applied, SnapshotInstaller};
 use crate::types::{GroupId, LogId, MemberId, Vote};
@@ -51,13 +53,10 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
                 let responses = futures::future::join_all(responses).await;
                 Response::Heartbeats(List::new(responses).expect("as many as in the message"))
             }
-            Message::Service(request) => match self.service() {
-                Some(service) => {
-                    let response = service.handle(from, request.into_vec()).await;
-                    codec::Bytes::new(response).map_or(Response::Refused, Response::Service)
-                }
-                None => Response::Refused,
-            },
+            Message::Service(request) => respond(self.service(), from, request.into_vec()).await,
+            Message::Forwarded(request) => {
+                respond(self.forwarded_handler(), from, request.into_vec()).await
+            }
         }
     }
 
@@ -169,6 +168,19 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         }
         (transfer.chunk_count == chunk_count).then_some(transfer)
     }
+}
+
+/// Passes a request to a handler of the layer above.
+async fn respond(
+    handler: Option<Arc<dyn RequestHandler>>,
+    from: MemberId,
+    request: Vec<u8>,
+) -> Response {
+    let Some(handler) = handler else {
+        return Response::Refused;
+    };
+    let response = handler.handle(from, request).await;
+    codec::Bytes::new(response).map_or(Response::Refused, Response::Service)
 }
 
 async fn handle_append<Rt: AsyncRuntime>(

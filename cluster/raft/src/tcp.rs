@@ -30,7 +30,7 @@ use pyralog_primitives::{PublicKey, SecretKey};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::message::{Message, Response};
-use crate::transport::{CallError, Class, Peer, Transport};
+use crate::transport::{CallError, Channel, Class, Peer, Transport};
 use crate::types::{Member, MemberId};
 use connection::Call;
 use tls::Tls;
@@ -94,7 +94,29 @@ impl TcpNetwork {
     /// with [`io::ErrorKind::PermissionDenied`] if that member does not know this one.
     pub async fn send_request(&self, peer: Peer, request: Vec<u8>) -> io::Result<Vec<u8>> {
         let request = codec::Bytes::new(request).map_err(io::Error::other)?;
-        let response = self.call(peer, Class::Control, Message::Service(request));
+        self.call_handler(peer, Class::Control, Message::Service(request))
+            .await
+    }
+
+    /// Like [`Self::send_request`], for the [handler of forwarded requests](crate::RaftHost::set_forwarded_handler).
+    pub async fn forward(
+        &self,
+        peer: Peer,
+        channel: Channel,
+        request: Vec<u8>,
+    ) -> io::Result<Vec<u8>> {
+        let request = codec::Bytes::new(request).map_err(io::Error::other)?;
+        self.call_handler(peer, Class::Forwarded(channel), Message::Forwarded(request))
+            .await
+    }
+
+    async fn call_handler(
+        &self,
+        peer: Peer,
+        class: Class,
+        message: Message,
+    ) -> io::Result<Vec<u8>> {
+        let response = self.call(peer, class, message);
         match response.await.map_err(io::Error::other)? {
             Response::Service(response) => Ok(response.into_vec()),
             Response::UnknownMember => Err(io::ErrorKind::PermissionDenied.into()),

@@ -23,6 +23,20 @@ pub(crate) enum Class {
     /// Log entries.
     Log,
     Snapshot,
+    /// Requests that the layer above forwards.
+    Forwarded(Channel),
+}
+
+/// Connection for forwarded requests. Each has its own limits, so that requests that wait on one channel do
+/// not block those on another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Channel {
+    /// Keep-alive messages.
+    KeepAlive,
+    /// Short requests, which may wait long for their response.
+    Requests,
+    /// Commands, which may be long.
+    Commands,
 }
 
 /// Error of a message without a response.

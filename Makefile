@@ -25,6 +25,9 @@ SUITES := $(CACHE)/sqllogictest
 # Minutes for which `make mirror` crashes servers under load; 0 means one crash of each.
 MIRROR_MINUTES ?= 0
 
+# Number of one-minute runs of `make cluster`.
+CLUSTER_RUNS ?= 20
+
 # Scale factor of `make tpch`: 1 is about 1 GB.
 TPCH_SCALE ?= 1
 
@@ -110,6 +113,14 @@ mirror: bootstrap ## test copies of PostgreSQL tables, with crashes for MIRROR_M
 	$(call say,Building the command line and the tests)
 	@$(CARGO) build --locked -p pyralog
 	@MIRROR_MINUTES=$(MIRROR_MINUTES) $(CARGO) test --locked -p pyralog-mirror -- --ignored
+
+.PHONY: cluster
+cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
+	$(call say,Building the tests)
+	@$(CARGO) test --locked --workspace --test cli --no-run
+	@for run in $$(seq $(CLUSTER_RUNS)); do \
+		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
+	done
 
 .PHONY: lint
 lint: bootstrap ## check formatting, clippy and rustdoc

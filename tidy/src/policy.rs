@@ -135,6 +135,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("testnet/crashes", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
     ("testnet/measure", TestSupport, &[]),
+    ("testnet/proxy", TestSupport, &[]),
     ("testnet/world", Testnet, TESTNET_DEPENDENCIES),
     ("tidy", Tidy, &[]),
     ("fuzz", Fuzz, NODE_DEPENDENCIES),

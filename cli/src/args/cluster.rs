@@ -48,6 +48,15 @@ would have no quorum.
 Examples:
   pyralog cluster remove ./cluster/member-1 3")]
     Remove(RemoveMember),
+    /// Stop a member for maintenance, after its open transactions
+    #[command(after_help = "\
+The member refuses new clients, closes each session once it is idle, transfers
+the leadership, and exits. Fails if the cluster would lose its quorum, so it is
+safe to drain and restart one member after the other.
+
+Examples:
+  pyralog cluster drain ./cluster/member-1 3")]
+    Drain(DrainMember),
 }
 
 #[derive(Debug, Args)]
@@ -76,6 +85,14 @@ pub(crate) struct RemoveMember {
     /// Directory of any member
     pub(crate) dir: PathBuf,
     /// Number of the member to remove, as `pyralog cluster status` shows it
+    pub(crate) number: u16,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DrainMember {
+    /// Directory of any member
+    pub(crate) dir: PathBuf,
+    /// Number of the member to stop, as `pyralog cluster status` shows it
     pub(crate) number: u16,
 }
 

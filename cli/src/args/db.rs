@@ -68,6 +68,9 @@ pub(crate) struct ServeDatabase {
     /// Address for clients [default: 127.0.0.1:25432; for the member of a cluster, its own]
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) listen: Option<SocketAddr>,
+    /// Address at which the member of a cluster listens for the others, if they connect to a different one
+    #[arg(long, value_name = "IP:PORT")]
+    pub(crate) peer_listen: Option<SocketAddr>,
     /// Authentication of clients
     #[arg(long, value_enum, value_name = "METHOD", default_value_t)]
     pub(crate) auth: AuthMethod,

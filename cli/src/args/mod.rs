@@ -21,7 +21,9 @@ use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
 pub(crate) use audit::{AuditDatabase, DemoCommand, MonitorDatabase, TamperRow};
-pub(crate) use cluster::{AddMember, ClusterCommand, ClusterDir, CreateCluster, RemoveMember};
+pub(crate) use cluster::{
+    AddMember, ClusterCommand, ClusterDir, CreateCluster, DrainMember, RemoveMember,
+};
 pub(crate) use db::{AuthMethod, CopyDatabase, DatabaseDir, DbCommand, ServeDatabase};
 pub(crate) use events::{FollowEvents, WaitApi};
 pub(crate) use genesis::{

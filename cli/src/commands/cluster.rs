@@ -8,7 +8,9 @@ use pyralog_server::{ClusterClient, KnownMember, MemberDir};
 use serde::Serialize;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::args::{AddMember, ClusterCommand, ClusterDir, CreateCluster, RemoveMember};
+use crate::args::{
+    AddMember, ClusterCommand, ClusterDir, CreateCluster, DrainMember, RemoveMember,
+};
 use crate::error::CliError;
 
 /// Lag in log entries above which the status reports it. Too low: it reports followers under load. Too high:
@@ -54,6 +56,7 @@ pub(super) fn run(verb: &ClusterCommand, console: &Console) -> Result<Exit, CliE
         ClusterCommand::Status(args) => return status(args, console),
         ClusterCommand::Add(args) => add(args, console)?,
         ClusterCommand::Remove(args) => remove(args, console)?,
+        ClusterCommand::Drain(args) => drain(args, console)?,
     }
     Ok(Exit::Ok)
 }
@@ -112,6 +115,13 @@ fn remove(args: &RemoveMember, console: &Console) -> Result<(), CliError> {
         "removed member {}; it stops if it runs, and its directory can be deleted",
         args.number
     ));
+    Ok(())
+}
+
+fn drain(args: &DrainMember, console: &Console) -> Result<(), CliError> {
+    let (client, runtime) = connect(&args.dir)?;
+    runtime.block_on(client.drain(args.number))?;
+    console.info(format_args!("member {} has stopped", args.number));
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use pyralog_anchor::AnchorSettings;
 use pyralog_console::{Console, genesis};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::{Address, SecretKey};
-use pyralog_server::{DatabaseServer, Member, MemberDir, load_keeper_key};
+use pyralog_server::{LeaderTask, Member, MemberDir, load_keeper_key};
 use pyralog_session::{Database, PasswordError, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_store::Options;
@@ -19,7 +19,7 @@ use pyralog_wire::{Authentication, Settings, Tls};
 use tokio::net::TcpListener;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tracing_subscriber::Layer as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -48,7 +48,8 @@ pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), Cli
     // Before the directory is created, which a wrong port should not leave behind.
     let listener = runtime.block_on(TcpListener::bind(address));
     let listener = listener.map_err(|source| CliError::Listen { address, source })?;
-    let served = if let Some(member) = member {
+    let served = if let Some(mut member) = member {
+        member.peer_listen = args.peer_listen;
         log_to_stderr();
         runtime.block_on(serve_member(member, listener, options, console))
     } else {
@@ -62,10 +63,17 @@ pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), Cli
         let database = Database::open(&args.dir, name, Users::new(), Options::default())?;
         log_to_stderr();
         runtime.block_on(async {
-            let service = options.database_server(&database).await?;
+            let settings = options.prepare(&database).await?;
+            let anchoring = options.anchoring()?;
+            let mut background = JoinSet::new();
+            if let Some(start) = anchoring {
+                background.spawn(start(&database));
+            }
             let stop = stop_signal()?;
             print_ready(&listener, console)?;
-            service.run(listener, database, stop).await;
+            pyralog_wire::serve(listener, database, settings, stop).await;
+            // It keeps the database open.
+            background.shutdown().await;
             Ok(())
         })
     };
@@ -99,13 +107,7 @@ async fn serve_member(
     options: ServerOptions,
     console: &Console,
 ) -> Result<(), CliError> {
-    let (sender, stop) = watch::channel(false);
-    let stopped = stop_signal()?;
-    tokio::spawn(async move {
-        stopped.await;
-        // Fails only if the server has ended.
-        let _ = sender.send(true);
-    });
+    let stop = stop_signal()?;
     let number = member.member().number;
     let member = Member::start(member).await?;
     console.info(format!(
@@ -113,12 +115,10 @@ async fn serve_member(
     ));
     print_ready(&listener, console)?;
     let listener = listener.into_std().map_err(CliError::Runtime)?;
-    let options = Arc::new(options);
-    let prepare = move |database: Database| {
-        let options = Arc::clone(&options);
-        async move { options.database_server(&database).await }.boxed()
-    };
-    member.serve(listener, prepare, stop).await
+    let prepare = async |database: &Database| options.prepare(database).await;
+    member
+        .serve(listener, prepare, options.anchoring()?, stop)
+        .await
 }
 
 /// Options of the server, from the command line.
@@ -132,6 +132,7 @@ struct ServerOptions {
 }
 
 /// Chain on which the database is anchored.
+#[derive(Clone)]
 struct Chain {
     genesis: Genesis,
     journal_owner: Option<Address>,
@@ -174,8 +175,8 @@ impl ServerOptions {
         })
     }
 
-    /// Returns the server for an open database. Sets the password of the superuser.
-    async fn database_server(&self, database: &Database) -> Result<DatabaseServer, CliError> {
+    /// Returns the settings of the server. Sets the password of the superuser, and the key that signs tree heads.
+    async fn prepare(&self, database: &Database) -> Result<Settings, CliError> {
         let password = self.password.as_ref().map(|password| password.as_str());
         let authentication = match self.auth {
             AuthMethod::ScramSha256 => {
@@ -192,25 +193,27 @@ impl ServerOptions {
                 Authentication::Trust
             }
         };
-        let settings = Settings {
+        if self.chain.is_some() {
+            // Anchors name its public key.
+            database.set_signing_key(load_keeper_key(&self.dir)?);
+        }
+        Ok(Settings {
             is_tls_required: self.is_tls_required,
             tls: self.tls.clone(),
             ..Settings::new(authentication)
-        };
-        let background = match &self.chain {
-            None => None,
-            Some(chain) => {
-                let keeper = load_keeper_key(&self.dir)?;
-                // Anchors name its public key.
-                database.set_signing_key(keeper.clone());
-                let anchors = chain.anchor_settings(keeper);
-                Some(pyralog_anchor::run(database.start_anchoring(), anchors).boxed())
-            }
-        };
-        Ok(DatabaseServer {
-            settings,
-            background,
         })
+    }
+
+    /// Returns the function that starts to anchor a database; `None` if there is no chain.
+    fn anchoring(&self) -> Result<Option<LeaderTask>, CliError> {
+        let Some(chain) = self.chain.clone() else {
+            return Ok(None);
+        };
+        let keeper = load_keeper_key(&self.dir)?;
+        Ok(Some(Arc::new(move |database: &Database| {
+            let settings = chain.anchor_settings(keeper.clone());
+            pyralog_anchor::run(database.start_anchoring(), settings).boxed()
+        })))
     }
 }
 

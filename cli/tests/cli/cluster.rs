@@ -1,45 +1,87 @@
 //! Members of a cluster as processes: one is killed, the others go on.
 
 use std::fs::{self, File};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use pyralog_proxy::Proxies;
+use tokio::runtime::Runtime;
+
 use crate::shell::{Shell, lock_process_spawn};
 
 /// Time until the cluster answers after a failure. The clients themselves wait for ten seconds.
-const TIMEOUT: Duration = Duration::from_mins(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) struct Cluster {
     shell: Shell,
     /// Ports for clients.
     pub(crate) ports: Vec<u16>,
     members: Vec<Option<Child>>,
+    network: Option<ProxiedNetwork>,
+}
+
+/// Proxies through which the members reach each other.
+struct ProxiedNetwork {
+    proxies: Proxies,
+    /// Addresses at which the members listen behind them.
+    targets: Vec<SocketAddr>,
+    runtime: Runtime,
+}
+
+/// Returns addresses with different ports that nobody uses.
+fn unused_addresses(count: usize) -> Vec<SocketAddr> {
+    let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
+    let listeners: Vec<TcpListener> = listeners.collect();
+    let addresses = listeners.iter().map(TcpListener::local_addr);
+    addresses.collect::<Result<_, _>>().unwrap()
+}
+
+/// Returns the settings of a client of the member with this port.
+pub(crate) fn client_config(port: u16) -> tokio_postgres::Config {
+    let mut config = tokio_postgres::Config::new();
+    config.host("127.0.0.1").port(port);
+    config.user("postgres").dbname("pyralog");
+    config
 }
 
 impl Cluster {
     pub(crate) fn start(count: usize) -> Self {
-        let shell = Shell::new();
-        let listeners = (0..2 * count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-        let listeners: Vec<TcpListener> = listeners.collect();
-        let ports = listeners.iter();
-        let ports: Vec<u16> = ports
-            .map(|port| port.local_addr().unwrap().port())
-            .collect();
-        drop(listeners);
+        Self::create(&unused_addresses(2 * count), None)
+    }
+
+    /// Starts members that the test can isolate. Commands such as `pyralog cluster status` cannot reach them.
+    pub(crate) fn start_with_proxies(count: usize) -> Self {
+        let mut addresses = unused_addresses(3 * count);
+        let network = ProxiedNetwork {
+            proxies: Proxies::default(),
+            targets: addresses.split_off(2 * count),
+            runtime: Runtime::new().unwrap(),
+        };
+        for (member, pair) in addresses.chunks(2).enumerate() {
+            let _runtime = network.runtime.enter();
+            let target = network.targets[member];
+            network.proxies.forward(member, pair[1], target).unwrap();
+        }
+        Self::create(&addresses, Some(network))
+    }
+
+    /// Starts a member for each pair of addresses.
+    fn create(addresses: &[SocketAddr], network: Option<ProxiedNetwork>) -> Self {
+        let (shell, count) = (Shell::new(), addresses.len() / 2);
         let mut args = vec!["cluster".to_owned(), "create".to_owned(), "all".to_owned()];
-        for pair in ports.chunks(2) {
-            let addresses = format!("127.0.0.1:{},127.0.0.1:{}", pair[0], pair[1]);
-            args.extend(["--member".to_owned(), addresses]);
+        for pair in addresses.chunks(2) {
+            args.extend(["--member".to_owned(), format!("{},{}", pair[0], pair[1])]);
         }
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
         let created = shell.run(&args);
         assert_eq!(created.code, 0, "{created:?}");
         let mut cluster = Self {
             shell,
-            ports: ports.into_iter().step_by(2).collect(),
+            ports: addresses.iter().step_by(2).map(SocketAddr::port).collect(),
+            network,
             members: (0..count).map(|_| None).collect(),
         };
         for member in 0..count {
@@ -60,8 +102,26 @@ impl Cluster {
         let log = File::create(self.shell.path(&format!("{member}.log"))).unwrap();
         let _starting = lock_process_spawn();
         let mut command = self.command(member);
-        let child = command.stdout(Stdio::null()).stderr(log).spawn();
-        self.members[member] = Some(child.unwrap());
+        if let Some(network) = &self.network {
+            command.arg(format!("--peer-listen={}", network.targets[member]));
+        }
+        let child = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        if let Some(network) = &self.network {
+            network.proxies.set_pid(member, child.id());
+        }
+        self.members[member] = Some(child);
+    }
+
+    pub(crate) fn proxies(&self) -> &Proxies {
+        &self.network.as_ref().unwrap().proxies
+    }
+
+    /// Sends a signal, such as `STOP`, to a member.
+    pub(crate) fn signal(&self, member: usize, signal: &str) {
+        let pid = self.members[member].as_ref().unwrap().id().to_string();
+        let _starting = lock_process_spawn();
+        let status = Command::new("kill").args(["-s", signal, &pid]).status();
+        assert!(status.unwrap().success());
     }
 
     pub(crate) fn kill(&mut self, member: usize) {
@@ -83,7 +143,11 @@ impl Cluster {
         }
     }
 
-    fn leader(&self) -> usize {
+    pub(crate) fn leader(&self) -> usize {
+        self.find_leader().unwrap()
+    }
+
+    pub(crate) fn find_leader(&self) -> Option<usize> {
         let leads = |member: &usize| {
             let log = self.shell.read(&format!("{member}.log"));
             let last = log
@@ -91,7 +155,7 @@ impl Cluster {
                 .rfind(|line| line.contains(" as the leader") || line.contains("became"));
             self.members[*member].is_some() && last.is_some_and(|line| line.contains("became"))
         };
-        (0..self.members.len()).find(leads).unwrap()
+        (0..self.members.len()).find(leads)
     }
 }
 
@@ -135,15 +199,14 @@ impl Cluster {
 
     /// Adds a member, and returns its position.
     fn add(&mut self, through: usize) -> usize {
-        let listeners = [0, 1].map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = listeners.map(|listener| listener.local_addr().unwrap().port());
+        let own = unused_addresses(2);
         let added = self.members.len();
-        let addresses = format!("127.0.0.1:{},127.0.0.1:{}", ports[0], ports[1]);
+        let addresses = format!("{},{}", own[0], own[1]);
         let (from, dir) = (Self::dir(through), Self::dir(added));
         let args = ["cluster", "add", &from, &dir, "--member", &addresses];
         let run = self.shell.run(&args);
         assert_eq!(run.stdout, format!("member {}\n", added + 1), "{run:?}");
-        self.ports.push(ports[0]);
+        self.ports.push(own[0].port());
         self.members.push(None);
         self.start_member(added);
         self.wait_until(through, |status| {
@@ -153,6 +216,20 @@ impl Cluster {
             member.is_some_and(|member| member.is_voter && member.responds)
         });
         added
+    }
+
+    /// Drains a member. Returns the error message if the cluster refuses.
+    pub(crate) fn drain(&mut self, member: usize) -> Result<(), String> {
+        let number = (member + 1).to_string();
+        let run = self
+            .shell
+            .run(&["cluster", "drain", &Self::dir(0), &number]);
+        if run.code != 0 {
+            return Err(run.stderr);
+        }
+        let status = self.members[member].take().unwrap().wait().unwrap();
+        assert!(status.success(), "{status}");
+        Ok(())
     }
 
     fn remove(&mut self, through: usize, member: usize) {
@@ -226,8 +303,7 @@ fn member_that_was_away_follows_a_new_one() {
         .any(|member| member.is_leader && member.number == added as u64 + 1)
     {
         // A member that stops makes another one the leader.
-        let pid = cluster.members[stays].as_ref().unwrap().id().to_string();
-        Command::new("kill").arg(pid).status().unwrap();
+        cluster.signal(stays, "TERM");
         cluster.members[stays].take().unwrap().wait().unwrap();
         cluster.start_member(stays);
         cluster.wait_until(stays, |status| status.iter().any(|member| member.is_leader));
@@ -244,6 +320,10 @@ impl Drop for Cluster {
         for child in self.members.iter_mut().flatten() {
             let _ = child.kill();
             let _ = child.wait();
+        }
+        if let Some(network) = self.network.take() {
+            // Dropping it would block, which an async test must not.
+            network.runtime.shutdown_background();
         }
     }
 }
@@ -326,6 +406,25 @@ fn member_without_its_data_does_not_start() {
     fs::remove_dir_all(cluster.shell.path(&Cluster::dir(0)).join("rows")).unwrap();
     let run = cluster.shell.run(&["db", "serve", &Cluster::dir(0)]);
     assert_eq!(run.code, 74, "{run:?}");
+    assert!(run.stderr.contains("has lost its data"), "{run:?}");
+}
+
+#[test]
+fn member_does_not_start_from_a_copy_of_its_unused_directory() {
+    let mut cluster = Cluster::start(3);
+    cluster.sql(2, "SELECT 1");
+    let start = Instant::now();
+    while !cluster.shell.path("all/member-1/started-3").exists() {
+        assert!(start.elapsed() < TIMEOUT);
+        thread::sleep(Duration::from_millis(10));
+    }
+    cluster.kill(2);
+    let dir = cluster.shell.path(&Cluster::dir(2));
+    for data in ["rows", "raft"] {
+        fs::remove_dir_all(dir.join(data)).unwrap();
+    }
+    fs::write(dir.join("unused"), "").unwrap();
+    let run = cluster.shell.run(&["db", "serve", &Cluster::dir(2)]);
     assert!(run.stderr.contains("has lost its data"), "{run:?}");
 }
 

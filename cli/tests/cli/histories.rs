@@ -1,18 +1,21 @@
-//! Histories of transactions in a cluster whose members are killed: they must be strictly serializable.
+//! Histories of transactions in a cluster whose members are killed, paused and isolated: they must be strictly serializable.
 //!
-//! For longer runs: `PYRALOG_SECONDS=60 cargo test -p pyralog --test cli histories`.
+//! `make cluster` repeats this with longer runs, and with pgbench as a further load.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
-use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use self::checker::{Operation, Transaction, find_anomalies};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, client_config};
+use crate::shell::lock_process_spawn;
 
 #[allow(dead_code, reason = "the tests of sessions use all of it")]
 #[path = "../../../cluster/session/tests/sessions/isolation/checker.rs"]
@@ -22,7 +25,7 @@ const LIST_COUNT: u32 = 4;
 const KEY_MAX: u32 = 10;
 const CLIENT_COUNT: u32 = 6;
 /// Duration of the load, unless `PYRALOG_SECONDS` sets another one.
-const SECONDS: u64 = 8;
+const SECONDS: u64 = 12;
 
 /// Transaction with the times of its start and of the answer to its commit.
 struct Timed {
@@ -84,11 +87,7 @@ async fn execute(client: &Client, operation: &mut Operation) -> Result<(), tokio
 }
 
 async fn connect(port: u16) -> Option<Client> {
-    let mut config = Config::new();
-    config.host("127.0.0.1").port(port).user("postgres");
-    config
-        .dbname("pyralog")
-        .connect_timeout(Duration::from_secs(15));
+    let config = client_config(port);
     let connecting = timeout(Duration::from_secs(15), config.connect(NoTls));
     let (client, connection) = connecting.await.ok()?.ok()?;
     tokio::spawn(connection);
@@ -110,7 +109,7 @@ async fn run_client(
             continue;
         };
         while Instant::now() < end && !client.is_closed() {
-            let count = 1 + random.next(3);
+            let count = random.next(4);
             let operations = (0..count).map(|_| random.operation(&next_value));
             let mut operations: Vec<Operation> = operations.collect();
             let start = Instant::now();
@@ -161,44 +160,141 @@ fn written(transaction: &Transaction) -> impl Iterator<Item = u32> {
         })
 }
 
-/// Checks that each read of a list has all values whose commits were acknowledged before its transaction began.
-fn check_real_time(history: &[Timed]) {
-    let mut appended = Vec::new();
-    for timed in history
+/// Returns a violation of the order in real time, if there is one: each read of a list must have all values that
+/// were written or read by transactions that had ended before its own began.
+fn find_stale_read(history: &[Timed]) -> Option<String> {
+    let committed = history
         .iter()
-        .filter(|timed| timed.transaction.is_committed)
-    {
-        for operation in &timed.transaction.operations {
-            if let (Operation::Append { list, value }, Some(end)) = (operation, timed.end) {
-                appended.push((end, *list, *value));
+        .filter(|timed| timed.transaction.is_committed);
+    // Starts come before ends at the same time.
+    let events = committed.flat_map(|timed| {
+        let end = timed.end.map(|end| (end, true, &timed.transaction));
+        end.into_iter()
+            .chain([(timed.start, false, &timed.transaction)])
+    });
+    let mut events: Vec<_> = events.collect();
+    events.sort_by_key(|(time, is_end, _)| (*time, *is_end));
+    let mut known: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
+    for (_, is_end, transaction) in events {
+        for operation in &transaction.operations {
+            match operation {
+                Operation::Append { list, value } if is_end => {
+                    known.entry(*list).or_default().insert(*value);
+                }
+                Operation::Read { list, values } if is_end => {
+                    known.entry(*list).or_default().extend(values);
+                }
+                Operation::Read { list, values } => {
+                    let read = values.iter().copied().collect();
+                    let mut missing = known.entry(*list).or_default().difference(&read);
+                    if let Some(value) = missing.next() {
+                        return Some(format!("list {list} lacks {value}: {transaction:?}"));
+                    }
+                }
+                _ => {}
             }
         }
     }
-    for timed in history
-        .iter()
-        .filter(|timed| timed.transaction.is_committed)
-    {
-        for operation in &timed.transaction.operations {
-            let Operation::Read { list, values } = operation else {
-                continue;
-            };
-            let known: BTreeSet<u32> = values.iter().copied().collect();
-            let before = appended.iter();
-            let before = before.filter(|(end, of, _)| of == list && *end < timed.start);
-            for (_, _, value) in before {
-                assert!(
-                    known.contains(value),
-                    "list {list} lacks {value}: {:?}",
-                    timed.transaction
-                );
-            }
-        }
-    }
+    None
 }
 
 #[test]
-fn histories_are_strictly_serializable_while_members_are_killed() {
-    let mut cluster = Cluster::start(3);
+fn checker_finds_stale_reads() {
+    let origin = Instant::now();
+    let timed = |start, end, operation| Timed {
+        transaction: Transaction {
+            operations: vec![operation],
+            is_committed: true,
+        },
+        start: origin + Duration::from_secs(start),
+        end: Some(origin + Duration::from_secs(end)),
+    };
+    let write = |end| timed(0, end, Operation::Append { list: 1, value: 5 });
+    let values = vec![5];
+    let fresh = timed(1, 2, Operation::Read { list: 1, values });
+    let stale = || timed(3, 4, read(1));
+    assert_eq!(find_stale_read(&[write(9), stale()]), None);
+    assert!(find_stale_read(&[write(2), stale()]).is_some());
+    assert!(find_stale_read(&[write(9), fresh, stale()]).is_some());
+}
+
+/// Kills, pauses or isolates one member after the other, until `end`. Returns the number of faults.
+fn inject_faults(cluster: &mut Cluster, end: Instant) -> u32 {
+    let mut random = Random(std::process::id());
+    let mut count = 0;
+    while Instant::now() + Duration::from_secs(2) < end {
+        thread::sleep(Duration::from_millis(u64::from(500 + random.next(1_500))));
+        // Half of the faults hit the leader.
+        let leader = cluster.find_leader().filter(|_| random.next(2) == 1);
+        let member = leader.unwrap_or(random.next(3) as usize - 1);
+        // Some are shorter than an election, and some longer than the epoch of a gateway.
+        let millis_max = if random.next(4) == 1 { 6_000 } else { 2_000 };
+        let duration = Duration::from_millis(u64::from(random.next(millis_max)));
+        match count % 3 {
+            0 => {
+                cluster.kill(member);
+                thread::sleep(duration);
+                cluster.start_member(member);
+            }
+            1 => {
+                cluster.proxies().isolate(member);
+                thread::sleep(duration);
+                cluster.proxies().heal();
+            }
+            _ => {
+                cluster.signal(member, "STOP");
+                thread::sleep(duration);
+                cluster.signal(member, "CONT");
+            }
+        }
+        count += 1;
+    }
+    count
+}
+
+/// Runs pgbench on a member, and returns its output.
+fn pgbench(port: u16, args: &[&str]) -> String {
+    let mut command = Command::new("pgbench");
+    let url = format!("postgresql://postgres@127.0.0.1:{port}/pyralog");
+    command.args(args).arg(url);
+    let starting = lock_process_spawn();
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    drop(starting);
+    let output = child.expect("pgbench is installed").wait_with_output();
+    String::from_utf8(output.unwrap().stdout).unwrap()
+}
+
+/// Runs pgbench until `end`, again after each lost connection. Returns the number of acknowledged transactions.
+fn run_pgbench(port: u16, end: Instant) -> u64 {
+    let mut count = 0;
+    while Instant::now() < end {
+        let output = pgbench(port, &["-n", "-c2", "-T3", "--max-tries=10"]);
+        let prefix = "number of transactions actually processed: ";
+        let processed = output.lines().find_map(|line| line.strip_prefix(prefix));
+        count += processed.map_or(0, |processed| processed.parse().unwrap());
+        thread::sleep(Duration::from_millis(50));
+    }
+    count
+}
+
+/// Checks that each member has all acknowledged transactions of pgbench, and none in part.
+fn check_pgbench(cluster: &Cluster, acknowledged: u64) {
+    let sql = format!(
+        "SELECT count(*) >= {acknowledged}
+            AND sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts)
+            AND sum(delta) = (SELECT sum(tbalance) FROM pgbench_tellers)
+            AND sum(delta) = (SELECT sum(bbalance) FROM pgbench_branches) AS ok
+         FROM pgbench_history"
+    );
+    for member in 0..3 {
+        assert_eq!(cluster.sql(member, &sql), "ok\nt\n");
+    }
+    println!("{acknowledged} transactions of pgbench");
+}
+
+#[test]
+fn histories_are_strictly_serializable_under_faults() {
+    let mut cluster = Cluster::start_with_proxies(3);
     cluster.sql(
         0,
         "CREATE TABLE list (id int PRIMARY KEY, items int[] NOT NULL)",
@@ -207,6 +303,10 @@ fn histories_are_strictly_serializable_while_members_are_killed() {
     cluster.sql(0, lists);
     cluster.sql(0, "CREATE TABLE entry (id int PRIMARY KEY, k int NOT NULL)");
     cluster.sql(0, "CREATE INDEX ON entry (k)");
+    let has_pgbench = std::env::var_os("PYRALOG_PGBENCH").is_some();
+    if has_pgbench {
+        pgbench(cluster.ports[0], &["--initialize"]);
+    }
     let seconds = std::env::var("PYRALOG_SECONDS").ok();
     let seconds = seconds.map_or(SECONDS, |seconds| seconds.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
@@ -217,15 +317,13 @@ fn histories_are_strictly_serializable_while_members_are_killed() {
         runtime.spawn(run_client(ports, Random(seed * 7_919), next_value, end))
     });
     let clients: Vec<_> = clients.collect();
-    let mut random = Random(std::process::id());
-    let mut kill_count = 0;
-    while Instant::now() + Duration::from_secs(2) < end {
-        std::thread::sleep(Duration::from_millis(u64::from(500 + random.next(1_500))));
-        let member = random.next(3) as usize - 1;
-        cluster.kill(member);
-        std::thread::sleep(Duration::from_millis(u64::from(random.next(1_000))));
-        cluster.start_member(member);
-        kill_count += 1;
+    let ports = cluster.ports.iter().copied().filter(|_| has_pgbench);
+    let benches = ports.map(|port| thread::spawn(move || run_pgbench(port, end)));
+    let benches: Vec<_> = benches.collect();
+    let fault_count = inject_faults(&mut cluster, end);
+    if has_pgbench {
+        let counts = benches.into_iter().map(|bench| bench.join().unwrap());
+        check_pgbench(&cluster, counts.sum());
     }
     let mut history = Vec::new();
     for client in clients {
@@ -262,9 +360,9 @@ fn histories_are_strictly_serializable_while_members_are_killed() {
         }
         committed_count += usize::from(timed.transaction.is_committed);
     }
-    println!("{kill_count} kills, {committed_count} commits, {unknown_count} unknown outcomes");
+    println!("{fault_count} faults, {committed_count} commits, {unknown_count} unknown outcomes");
     assert!(committed_count > 50, "{committed_count} commits");
-    check_real_time(&history);
+    assert_eq!(find_stale_read(&history), None);
     let transactions = history.into_iter().map(|timed| timed.transaction);
     let mut transactions: Vec<Transaction> = transactions.collect();
     transactions.push(Transaction {

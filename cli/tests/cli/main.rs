@@ -7,6 +7,7 @@ mod cluster;
 mod db;
 mod events;
 mod fake_node;
+mod gateways;
 mod genesis;
 mod guard;
 mod histories;

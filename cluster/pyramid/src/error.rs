@@ -203,9 +203,6 @@ pub enum SnapshotError {
         /// Latest version.
         latest: LeafCount,
     },
-    /// Another member of the cluster may have newer rows. The client can connect again.
-    #[error("this server cannot reach a majority of the cluster; connect again")]
-    NotLeader,
     /// The log has no such record.
     #[error("there is no record {0}")]
     NoRecord(LeafIndex),

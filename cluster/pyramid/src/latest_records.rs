@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use futures::executor::block_on;
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex};
@@ -32,7 +33,7 @@ use crate::snapshot::{PartitionSnapshot, encode};
 const STEP_RECORDS: u64 = 1 << 18;
 
 /// Bit of a record, with everything that proves it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct LatestBits {
     /// Record of the commitment.
     pub commitment: LeafIndex,

@@ -15,7 +15,6 @@ use pyralog_store::{
     Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
 };
 use tokio::sync::{Semaphore, oneshot};
-use tokio::task::block_in_place;
 
 use crate::committer::{self, Request};
 use crate::error::{CommitError, OpenError, SnapshotError};
@@ -319,20 +318,9 @@ impl Pyramid {
         reader.get::<Current, _>(&key, |row| StoredRow::read(row.0).map(take))
     }
 
-    /// Returns a snapshot of a partition.
+    /// Returns a snapshot of a partition. If it is replicated, other members may have newer rows.
     pub fn snapshot(&self, partition: PartitionId) -> Result<PartitionSnapshot, SnapshotError> {
-        loop {
-            let snapshot = self.shared.snapshot(partition)?;
-            // Checked afterwards: it was up to date at this moment.
-            match self.log.get() {
-                Some(log) if !log.has_read_lease() => {
-                    if !block_in_place(|| log.wait_for_read_lease()) {
-                        return Err(SnapshotError::NotLeader);
-                    }
-                }
-                _ => return Ok(snapshot),
-            }
-        }
+        self.shared.snapshot(partition)
     }
 
     /// Creates an independent copy of the database in a new directory, as it is now. On the same

@@ -18,40 +18,34 @@ use futures::future::BoxFuture;
 use pyralog_primitives::LeafCount;
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
-use pyralog_sql::command::Command;
-use pyralog_store::{Durability, StoreStopped};
+use pyralog_sql::command::{Command, CommandId};
+use pyralog_store::{Durability, ReadError, StoreStopped};
 
 use crate::commit_group::CommitGroup;
 use crate::committer::write_group;
 use crate::error::{CommitError, MaintenanceError, Rejection};
 use crate::header::PartitionId;
 use crate::pyramid::{Applied, Pyramid, hash_command};
-use crate::rows::Partitions;
+use crate::rows::{CommandOutcome, Partitions, SessionKey, Sessions};
+use crate::snapshot::PartitionSnapshot;
 
 /// First byte of a replicated command of a client.
 const COMMAND: u8 = 0;
 /// First byte of a replicated anchor.
 const ANCHOR: u8 = 1;
 
-/// Log that replicates the commands and anchors of a partition.
+/// Log that replicates the commands and anchors of a partition. Only the leader proposes them.
 pub trait CommandLog: Send + Sync {
-    /// Replicates an encoded entry. Returns the result of [`Pyramid::apply`] on this member.
+    /// Replicates an encoded entry. Returns the result of [`Pyramid::apply`] on this member. An empty entry
+    /// changes nothing.
     fn propose(&self, entry: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>>;
-
-    /// Reports whether this member has all changes that any client knows of, so that a read returns no
-    /// outdated rows.
-    fn has_read_lease(&self) -> bool;
-
-    /// Waits until this member holds the read lease, which can lapse briefly. Returns `false` if another
-    /// member leads the cluster.
-    fn wait_for_read_lease(&self) -> bool;
 }
 
 /// Error of replicating a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// Another member leads the cluster, or none does. The command was not applied.
-    #[error("this server does not lead the cluster any more; connect again")]
+    #[error("this member does not lead the cluster any more")]
     NotLeader,
     /// The leader has changed. The command may have been applied.
     #[error("the leader of the cluster has changed; the transaction may or may not be committed")]
@@ -68,6 +62,21 @@ enum Reply {
     Rejected(Rejection),
     /// The command cannot be decoded, or breaks a rule that its sender had to check.
     Invalid,
+}
+
+impl PartitionSnapshot {
+    /// Reports whether the last command of a session has this id, and was applied. This resolves a commit
+    /// whose response was lost.
+    pub fn has_applied(&self, command: CommandId) -> Result<bool, ReadError> {
+        let key = SessionKey {
+            partition: self.id,
+            session: command.session,
+        };
+        let last = self.reader().get::<Sessions, _>(&key, Ok)?;
+        Ok(last.is_some_and(|last| {
+            last.number == command.number.get() && last.outcome != CommandOutcome::Rejected
+        }))
+    }
 }
 
 impl Pyramid {

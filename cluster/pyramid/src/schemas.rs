@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::{Bytes, Canonical};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::{Column, ColumnValues, Schema, SchemaHash, push_value};
@@ -116,7 +117,7 @@ pub fn set_oldest_version(
 
 /// Last number of a sequence. Its row is in the partition, but changes without the transactions
 /// that take numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct SequenceState {
     /// Last number, or the next one if `is_called` is unset.
     pub last_value: i64,

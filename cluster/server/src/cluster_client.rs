@@ -14,6 +14,9 @@ use crate::membership::{MemberEntry, MemberStatus, NewMember, Request, Response,
 /// Time that a change waits for a leader. Too low: it fails during an election. Too high: the user learns late
 /// that there is no quorum.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
+/// Time that a drained member has to stop. Too low: the command fails although it stops. Too high: the user learns
+/// late that it hangs.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -143,6 +146,31 @@ impl ClusterClient {
     /// Removes a member.
     pub async fn remove(&self, number: u16) -> Result<(), ChangeClusterError> {
         self.change(&Request::Remove(number)).await.map(drop)
+    }
+
+    /// Stops a member after its open transactions, and waits until it is down.
+    pub async fn drain(&self, number: u16) -> Result<(), ChangeClusterError> {
+        let rejected = ChangeClusterError::Rejected;
+        let mut members = self.status().await.into_iter();
+        let known = members.find(|known| known.member.number == number);
+        let member = known
+            .ok_or_else(|| rejected(format!("there is no member {number}")))?
+            .member;
+        let response = request_from(&self.network, member.to_peer()?, &Request::Drain).await;
+        let silent = |error| rejected(format!("member {number} does not respond: {error}"));
+        if let Response::Failed(cause) = response.map_err(silent)? {
+            return Err(rejected(cause));
+        }
+        let start = Instant::now();
+        while self.request_status(&member).await.is_some() {
+            if start.elapsed() > DRAIN_TIMEOUT {
+                return Err(rejected(format!(
+                    "member {number} still runs after {DRAIN_TIMEOUT:?}; read its log"
+                )));
+            }
+            sleep(RETRY_INTERVAL / 10).await;
+        }
+        Ok(())
     }
 
     /// Sends a change to the leader.

@@ -1,20 +1,23 @@
 //! Database server that several machines replicate.
 //!
-//! Each machine runs a [`Member`] with a complete copy of the database. One of them, the leader, executes
-//! SQL. The others forward their clients to it, so clients can connect to any member:
+//! Each machine runs a [`Member`] with a complete copy of the database, and executes the SQL of its own clients
+//! on it. One member, the leader, keeps the locks and sequences, and orders the commits. The sessions of each
+//! member reach it through their *gateway*:
 //!
-//! ```text
-//! client ─▶ follower ─ forward ─▶ leader: session ─▶ Pyramid::commit ─▶ RaftLog::propose ─▶ all members
-//!                                                                                             │
-//!                                                    client ◀─ leader ◀─ Replica::apply ◀─────┘
-//! ```
+//! | step | function | file |
+//! |---|---|---|
+//! | 1. get the read index from the leader, and wait until it is applied | `MemberGateway::wait_for_read` | `gateway.rs` |
+//! | 2. execute the statement on the rows of this member | `ClientSession::execute` | `cluster/session` |
+//! | 3. lock the rows that it changes | `MemberGateway::call` ⇒ `Leader::handle` | `gateway.rs`, `leader.rs` |
+//! | 4. at `COMMIT`, the leader proposes the write set | `Leader::handle` → `RaftLog::propose` | `leader.rs`, `raft_log.rs` |
+//! | 5. all members apply it | `Replica::apply` | `replica.rs` |
 //!
-//! If the leader fails, the others elect a new one within a few seconds. Sessions on the old leader end;
-//! their clients connect again.
+//! If the leader fails, the others elect a new one within a few seconds. Their sessions continue; transactions
+//! that held locks fail with `40001`.
 //!
 //! Invariants:
 //! - a transaction that was acknowledged is on the disks of a majority of the members;
-//! - only the leader executes statements, and it sees all acknowledged transactions;
+//! - on each member, a statement sees everything that any client knew to be committed before it was sent;
 //! - all members have the same rows, history and record log.
 //!
 //! Failure model: a minority of the members can crash, or be cut off. Their clocks may be wrong, but must
@@ -22,17 +25,20 @@
 //! return under its old number: it could vote twice. Missing data are detected, older ones are not.
 
 mod cluster_client;
-mod database_server;
-mod forward;
+mod gateway;
+mod leader;
+mod leadership;
 mod member;
 mod member_dir;
 mod membership;
+mod message;
 mod raft_log;
 mod raft_member;
+mod refuse;
 mod replica;
 
 pub use cluster_client::{ChangeClusterError, ClusterClient, KnownMember};
-pub use database_server::DatabaseServer;
+pub use leadership::LeaderTask;
 pub use member::{Member, MemberError};
 pub use member_dir::{ClusterMember, ClusterSettings, MemberDir, MemberDirError, load_keeper_key};
 pub use membership::{MemberEntry, MemberStatus};

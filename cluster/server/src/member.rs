@@ -1,43 +1,45 @@
-//! Member of a cluster, and its change between leading and following.
+//! Member of a cluster: opens its copy of the database, and serves clients.
 
 use std::io;
 use std::net::TcpListener as StdListener;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use pyralog_obelisk::WorkerId;
-use pyralog_pyramid::{ClusterId, CommandLog as _};
+use pyralog_pyramid::ClusterId;
 use pyralog_raft::{Group, MembershipError, Role, StartError};
-use pyralog_session::{Database, ROWS, Users};
+use pyralog_session::{Database, Gateway, ROWS, WeakDatabase};
 use pyralog_sql::catalog::Name;
+use pyralog_wire::Settings;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, sleep, timeout};
-use tracing::{info, warn};
+use tokio::time::{Instant, sleep};
+use tracing::warn;
 
-use crate::database_server::DatabaseServer;
-use crate::forward::{LEADER_TIMEOUT, forward};
+use crate::gateway::{LEADER_TIMEOUT, MemberGateway};
+use crate::leader::CurrentLeader;
+use crate::leadership::{LeaderTask, Leadership};
 use crate::member_dir::{MemberDir, MemberDirError};
 use crate::raft_log::RaftLog;
 use crate::raft_member::RaftMember;
+use crate::refuse::refuse_clients;
 use crate::replica::Replica;
 
-/// Time between two looks at the role of the member. Too low: CPU time. Too high: a new leader serves
-/// clients later.
-const ROLE_INTERVAL: Duration = Duration::from_millis(50);
-
+/// Interval at which the member checks whether it can continue. Too low: CPU time. Too high: it stops late.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Time that open transactions have to end when the member stops. Too low: they fail. Too high: a forgotten one
+/// delays the restart.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between two looks for erased rows. Too low: each erasure rewrites the log. Too high: erased rows stay
 /// longer.
 const ERASURE_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of attempts to open the database as the leader. Too low: a member stops because of a short
+/// Number of attempts to prepare the server, which may set a password. Too low: a member stops because of a short
 /// interruption of the network. Too high: it reports a wrong setting late.
 const PREPARE_COUNT_MAX: u32 = 5;
 /// Time between two of them.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Time that a new leader waits for its own earlier sessions. Too low: a member that leads again soon stops.
+/// Time that a member waits for its sessions from before a snapshot. Too low: it stops.
 /// Too high: it reports late that another process uses its directory.
 const SESSIONS_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -84,8 +86,9 @@ pub struct Member {
     raft: RaftMember,
     log: Arc<RaftLog>,
     replica: Replica,
-    /// Number of failed attempts to serve clients, since the last success.
-    failure_count: AtomicU32,
+    leader: CurrentLeader,
+    /// Database, while it is open.
+    database: watch::Sender<Option<WeakDatabase>>,
 }
 
 impl Member {
@@ -98,182 +101,158 @@ impl Member {
         let replica = Replica::open(&dir.path, cluster, Arc::clone(&log))?;
         let raft = RaftMember::start(&dir, Arc::new(replica.clone())).await?;
         log.set_group(raft.group.clone());
-        tokio::spawn(purge_erased_data(raft.group.clone(), replica.clone()));
+        let leader = CurrentLeader::default();
+        raft.host.set_forwarded_handler(Arc::new(leader.clone()));
+        let (database, open) = watch::channel(None);
+        tokio::spawn(purge_erased_data(raft.group.clone(), replica.clone(), open));
         Ok(Self {
             dir,
             raft,
             log,
             replica,
-            failure_count: AtomicU32::new(0),
+            leader,
+            database,
         })
     }
 
-    /// Serves clients until `stop` becomes `true`: by itself while it leads the cluster, otherwise by
-    /// forwarding them to the leader. `prepare` returns the service for the open database.
-    pub async fn serve<E>(
+    /// Serves clients until `stop` completes, or an operator drains the member. `prepare` returns the settings of the server, as soon as the
+    /// cluster has a leader.
+    pub async fn serve<E: From<MemberError>>(
         self,
         listener: StdListener,
-        prepare: impl Fn(Database) -> BoxFuture<'static, Result<DatabaseServer, E>>,
-        mut stop: watch::Receiver<bool>,
-    ) -> Result<(), E>
-    where
-        E: From<MemberError>,
-    {
-        let clone = || {
-            let listener = listener.try_clone().and_then(TcpListener::from_std);
-            listener.map_err(|error| E::from(MemberError::Clients(error)))
-        };
-        while !*stop.borrow() {
-            self.raft.check(&self.dir)?;
-            if self.raft.leads().await {
-                let served = self.lead(clone()?, &prepare, stop.clone());
-                served.await?;
-                continue;
-            }
-            let (group, log) = (self.raft.group.clone(), Arc::clone(&self.log));
-            let own = self.raft.host.member();
-            let find_leader = move || {
-                let status = group.status();
-                let leader = status.leader?;
-                // A leader that has lost its quorum still names itself. Clients that wait here while this
-                // member becomes the leader connect to it.
-                let can_connect = leader != own || log.has_read_lease();
-                let member = status.members.get(&leader).filter(|_| can_connect)?;
-                Some(member.client_address().to_owned())
-            };
-            tokio::select! {
-                () = forward(clone()?, find_leader) => {}
-                () = self.follow() => {}
-                // Also completes if the sender is dropped.
-                _ = stop.wait_for(|stop| *stop) => {}
-            }
-        }
-        self.raft.host.close().await;
-        Ok(())
-    }
-
-    /// Waits until this member leads the cluster or has failed. Logs the changes of the leader.
-    async fn follow(&self) {
-        let (mut known, mut change) = (None, Instant::now());
-        let mut is_logged = false;
-        let was_removed = || self.raft.was_removed();
-        while !self.raft.leads().await && self.raft.failure().is_none() && !was_removed() {
-            let leader = self.raft.group.status().leader;
-            let leader = leader.filter(|leader| *leader != self.raft.host.member());
-            if leader != known {
-                (known, change, is_logged) = (leader, Instant::now(), false);
-            }
-            if !is_logged && (leader.is_some() || change.elapsed() > LEADER_TIMEOUT) {
-                is_logged = true;
-                let member = self.dir.number;
-                if let Some(leader) = leader {
-                    info!(member, %leader, "follows the leader");
-                } else {
-                    warn!(member, "no leader: the cluster has no quorum");
-                }
-            }
-            sleep(ROLE_INTERVAL).await;
-        }
-    }
-
-    /// Serves clients as long as this member leads the cluster.
-    async fn lead<E: From<MemberError>>(
-        &self,
-        listener: TcpListener,
-        prepare: &impl Fn(Database) -> BoxFuture<'static, Result<DatabaseServer, E>>,
-        mut stop: watch::Receiver<bool>,
+        prepare: impl AsyncFn(&Database) -> Result<Settings, E>,
+        leader_task: Option<LeaderTask>,
+        stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), E> {
-        // Afterwards, the rows contain all transactions that earlier leaders have acknowledged.
-        let applied = timeout(LEADER_TIMEOUT, self.raft.group.wait_for_read()).await;
-        if !matches!(applied, Ok(Ok(()))) {
-            return Ok(());
-        }
-        let (log, group) = (Arc::clone(&self.log), self.raft.group.clone());
-        let mut lease = tokio::spawn(async move { log.keep_lease(&group).await });
-        while !self.log.has_read_lease() {
-            if lease.is_finished() {
-                return Ok(());
-            }
-            sleep(ROLE_INTERVAL / 10).await;
-        }
-        let prepared = async {
-            let database = self.open_database().await?;
-            let service = prepare(database.clone()).await?;
-            Ok((database, service))
+        let must_stop = self.raft.membership.must_stop.clone();
+        let stopped = async move {
+            stop.await;
+            must_stop.send_replace(true);
         };
-        let (database, mut service) = match prepared.await {
-            Ok(prepared) => prepared,
-            Err(error) => {
-                lease.abort();
-                self.log.end_lease();
-                // Usually, the cluster was interrupted meanwhile.
-                if self.failure_count.fetch_add(1, Ordering::Relaxed) + 1 < PREPARE_COUNT_MAX {
-                    sleep(RETRY_INTERVAL).await;
-                    return Ok(());
+        let mut stop = self.raft.membership.must_stop.subscribe();
+        tokio::spawn(stopped);
+        let mut socket = Some(listener);
+        // A snapshot of the leader closes the database, and another pass opens it again.
+        while let Some(listener) = socket.as_ref().filter(|_| !*stop.borrow()) {
+            // Cannot fail: the replica has the sender.
+            let _ = self.replica.is_installing().wait_for(|is| !is).await;
+            self.raft.check(&self.dir)?;
+            let listener = listener.try_clone().and_then(TcpListener::from_std);
+            let listener = listener.map_err(MemberError::Clients)?;
+            let (number, group) = (self.dir.number, &self.raft.group);
+            let network = self.raft.membership.network.clone();
+            let gateway = MemberGateway::new(number, group.clone(), network, self.leader.clone());
+            let gateway = Arc::new(gateway);
+            let database = self.open_database(&gateway).await?;
+            self.database.send_replace(Some(database.downgrade()));
+            let leadership = Leadership {
+                number,
+                database: database.clone(),
+                group: group.clone(),
+                log: Arc::clone(&self.log),
+                current: self.leader.clone(),
+                task: leader_task.clone(),
+            };
+            let (step_down, stepping_down) = watch::channel(false);
+            let leadership = tokio::spawn(leadership.run(stepping_down));
+            tokio::spawn(Arc::clone(&gateway).run(database.clone()));
+            let ended = async {
+                tokio::select! {
+                    // New clients turn to other members. Transactions end before the gateway closes.
+                    _ = stop.wait_for(|stop| *stop) => return drop(socket.take()),
+                    () = self.wait_for_interruption(|| leadership.is_finished()) => {}
                 }
-                return Err(error);
+                gateway.close().await;
+            };
+            let served = serve_clients(listener, database, &*gateway, &prepare, ended).await;
+            gateway.close().await;
+            if let Some(leader) = self.leader.get() {
+                leader.drain().await;
             }
-        };
-        self.failure_count.store(0, Ordering::Relaxed);
-        // Forwarded clients have the address of the follower.
-        let limits = &mut service.settings.limits;
-        limits.session_count_per_address_max = limits.session_count_max;
-        info!(member = self.dir.number, "became the leader");
-        let ended = async {
-            tokio::select! {
-                _ = &mut lease => {}
-                // Also completes if the sender is dropped.
-                _ = stop.wait_for(|stop| *stop) => {}
-            }
-        };
-        service.run(listener, database, ended).await;
-        if !lease.is_finished() {
-            lease.abort();
-            // It must not renew the lease any more. Fails because it was aborted.
-            let _ = lease.await;
+            step_down.send_replace(true);
+            let stopped = |error: tokio::task::JoinError| MemberError::Stopped(error.to_string());
+            leadership.await.map_err(stopped)??;
+            served?;
         }
-        // The next leader does not wait for its end.
-        self.log.end_lease();
-        if *stop.borrow() {
-            self.raft.membership.transfer_leadership().await;
-        }
-        info!(member = self.dir.number, "stepped down as the leader");
+        self.raft.stop().await;
         Ok(())
     }
 
-    /// Opens the database, as soon as the sessions of an earlier leadership have ended.
-    async fn open_database(&self) -> Result<Database, MemberError> {
-        let start = Instant::now();
-        loop {
-            match self.try_open_database() {
-                Err(MemberError::Database(error))
-                    if error.is_in_use() && start.elapsed() < SESSIONS_TIMEOUT =>
-                {
-                    sleep(ROLE_INTERVAL).await;
-                }
-                opened => return opened,
+    /// Waits until the database must be closed: for a snapshot, or because the member cannot continue.
+    async fn wait_for_interruption(&self, has_failed: impl Fn() -> bool) {
+        let is_installing = self.replica.is_installing();
+        while !has_failed() && self.raft.failure().is_none() && !self.raft.was_removed() {
+            if *is_installing.borrow() {
+                return warn!("ending all sessions to install a snapshot of the leader");
             }
+            sleep(CHECK_INTERVAL).await;
         }
     }
 
-    fn try_open_database(&self) -> Result<Database, MemberError> {
-        let name = Name::new("pyralog").expect("the name is short");
+    /// Opens the database, as soon as the sessions from before a snapshot have ended.
+    async fn open_database(&self, gateway: &Arc<MemberGateway>) -> Result<Database, MemberError> {
+        let start = Instant::now();
         let worker = WorkerId::new(self.dir.number).expect("a cluster has few members");
-        let pyramid = self.replica.pyramid();
-        let pyramid = pyramid.map_err(|error| MemberError::Stopped(error.to_string()))?;
-        let dir = &self.dir.path;
-        Ok(Database::open_member(
-            dir,
-            name,
-            Users::new(),
-            pyramid,
-            worker,
-        )?)
+        loop {
+            let name = Name::new("pyralog").expect("the name is short");
+            let pyramid = self.replica.pyramid();
+            let pyramid = pyramid.map_err(|error| MemberError::Stopped(error.to_string()))?;
+            let gateway = Arc::clone(gateway);
+            match Database::open_member(&self.dir.path, name, pyramid, worker, gateway) {
+                Err(error) if error.is_in_use() && start.elapsed() < SESSIONS_TIMEOUT => {
+                    sleep(CHECK_INTERVAL).await;
+                }
+                opened => return Ok(opened?),
+            }
+        }
     }
 }
 
-/// Purges erased data from the log and the tables of this member, until its group stops.
-async fn purge_erased_data(group: Group, replica: Replica) {
+/// Serves clients until `ended` completes and their sessions have ended.
+async fn serve_clients<E>(
+    listener: TcpListener,
+    database: Database,
+    gateway: &dyn Gateway,
+    prepare: &impl AsyncFn(&Database) -> Result<Settings, E>,
+    ended: impl Future<Output = ()>,
+) -> Result<(), E> {
+    let prepared = async {
+        let mut attempt = 1;
+        loop {
+            while gateway.wait_for_read().await.is_err() {
+                sleep(CHECK_INTERVAL).await;
+            }
+            match prepare(&database).await {
+                // Usually, the cluster was interrupted meanwhile.
+                Err(_) if attempt < PREPARE_COUNT_MAX => attempt += 1,
+                prepared => return prepared,
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    };
+    let refused = async {
+        sleep(LEADER_TIMEOUT).await;
+        refuse_clients(&listener).await
+    };
+    let mut ended = std::pin::pin!(ended);
+    let mut settings = tokio::select! {
+        settings = prepared => settings?,
+        never = refused => match never {},
+        () = &mut ended => return Ok(()),
+    };
+    // A login waits for the leader too.
+    settings.startup_timeout += LEADER_TIMEOUT;
+    settings.drain_timeout = DRAIN_TIMEOUT;
+    pyralog_wire::serve(listener, database, settings, ended).await;
+    Ok(())
+}
+
+/// Purges erased data from the log, the tables and the column cache of this member, until its group stops.
+async fn purge_erased_data(
+    group: Group,
+    replica: Replica,
+    database: watch::Receiver<Option<WeakDatabase>>,
+) {
     let mut done = (0, 0);
     while group.status().role != Role::Stopped {
         sleep(ERASURE_INTERVAL).await;
@@ -287,6 +266,9 @@ async fn purge_erased_data(group: Group, replica: Replica) {
         }
         // A snapshot replaces the rows only when nobody uses them, and the log waits for it.
         drop(pyramid);
+        if let Some(database) = database.borrow().as_ref().and_then(WeakDatabase::upgrade) {
+            database.clear_column_cache();
+        }
         if !group.erase_applied_commands().await {
             continue;
         }

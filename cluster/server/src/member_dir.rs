@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
+use std::net::SocketAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::text::decode_hex_array;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
+use pyralog_raft::MemberId;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -25,6 +27,8 @@ const KEEPER_KEY: &str = "keeper.key";
 /// Exists until the first start of the member is complete.
 const UNUSED: &str = "unused";
 
+/// Start of the names of files that exist once another member has had data. Its number follows.
+const STARTED: &str = "started-";
 /// Exists if the cluster is that of a validator, and not that of a database.
 const VALIDATOR: &str = "validator";
 /// Exists after the member was removed from its cluster.
@@ -65,6 +69,8 @@ pub struct MemberDir {
     pub(crate) settings: ClusterSettings,
     pub(crate) number: u16,
     pub(crate) key: SecretKey,
+    /// Address at which the member listens for the others, if they connect to another one.
+    pub peer_listen: Option<SocketAddr>,
 }
 
 /// Error of creating or reading the directory of a member. The operator must act.
@@ -282,6 +288,7 @@ impl MemberDir {
             number: member.number,
             key,
             settings,
+            peer_listen: None,
         })
     }
 
@@ -328,6 +335,19 @@ impl MemberDir {
             path: self.path.clone(),
         }
     }
+}
+
+/// Notes in the directory of a member that another one has data.
+pub(crate) fn mark_started(dir: &Path, other: MemberId) -> Result<(), MemberDirError> {
+    if !was_started(dir, other) {
+        write_new(&dir.join(format!("{STARTED}{other}")), "")?;
+        sync_dir(dir)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn was_started(dir: &Path, other: MemberId) -> bool {
+    dir.join(format!("{STARTED}{other}")).exists()
 }
 
 /// New directory of a member, with its key in memory.

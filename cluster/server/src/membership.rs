@@ -6,7 +6,8 @@
 //! Invariants:
 //! - a new member gets a vote only after it has the data, so that it does not delay commits;
 //! - a member is removed only while a majority of the others responds;
-//! - a number is never used again.
+//! - a number is never used again;
+//! - a member without data does not start if a reachable member knows that it had some.
 //!
 //! Failure model: a member that was down while another one was added does not know its key. If the new one
 //! leads the cluster meanwhile, the member requests the keys from those that it knows.
@@ -27,10 +28,15 @@ use pyralog_raft::{
     Group, GroupStatus, Member as RaftMember, MemberId, MembershipError, Peer, RequestHandler,
     Role, TcpNetwork,
 };
+use tokio::sync::watch;
+use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::member_dir::{ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, check_members};
+use crate::member_dir::{
+    ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, check_members, mark_started,
+    was_started,
+};
 
 /// Interval at which the member polls the membership. Too low: CPU time. Too high: new members wait.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -57,6 +63,12 @@ pub(crate) enum Request {
     Remove(u16),
     /// Tells a member that it was removed.
     Leave,
+    /// Tells a member to stop, if the cluster keeps its quorum without it.
+    Drain,
+    /// Announces that the sender has data.
+    Started,
+    /// Asks whether the sender has ever announced that.
+    WasStarted,
 }
 
 /// Member without a number.
@@ -75,6 +87,7 @@ pub(crate) enum Response {
     /// The leader can handle the request.
     NotLeader,
     Failed(String),
+    WasStarted(bool),
 }
 
 /// State of a cluster as one member sees it.
@@ -129,6 +142,9 @@ pub(crate) struct Membership {
     pub(crate) network: TcpNetwork,
     pub(crate) number: u16,
     pub(crate) was_removed: Arc<AtomicBool>,
+    /// Whether the member is to stop. Only the member of a database subscribes.
+    pub(crate) must_stop: watch::Sender<bool>,
+    pub(crate) dir: PathBuf,
 }
 
 impl RequestHandler for Membership {
@@ -159,7 +175,10 @@ impl From<MembershipError> for Response {
 
 impl Membership {
     async fn respond(&self, from: MemberId, request: Request) -> Response {
-        let is_change = matches!(request, Request::Add(_) | Request::Remove(_));
+        let is_change = matches!(
+            request,
+            Request::Add(_) | Request::Remove(_) | Request::Drain
+        );
         if is_change && !self.group.status().members.contains_key(&from) {
             return Response::Failed(format!("member {from} was removed from the cluster"));
         }
@@ -169,6 +188,15 @@ impl Membership {
                 self.was_removed.store(true, Ordering::Relaxed);
                 return Response::Done;
             }
+            Request::Drain => return self.drain().await,
+            Request::Started => {
+                let marked = block_in_place(|| mark_started(&self.dir, from));
+                return marked.map_or_else(
+                    |error| Response::Failed(error.to_string()),
+                    |()| Response::Done,
+                );
+            }
+            Request::WasStarted => return Response::WasStarted(was_started(&self.dir, from)),
             Request::Add(_) | Request::Remove(_) if !self.group.confirm_leadership().await => {
                 return Response::NotLeader;
             }
@@ -262,6 +290,58 @@ impl Membership {
         Ok(())
     }
 
+    /// Stops this member, if a majority of the voters is left that has all data.
+    async fn drain(&self) -> Response {
+        if self.must_stop.receiver_count() == 0 {
+            return Response::Failed(
+                "only members of a database can be drained; stop the node instead".to_owned(),
+            );
+        }
+        let status = self.group.status();
+        let applied = status.applied.map_or(0, |applied| applied.index);
+        let others = status
+            .voters
+            .iter()
+            .filter(|id| **id != member_id(self.number));
+        let requests = others.filter_map(|id| {
+            let member = status.members.get(id)?.clone();
+            Some(self.request(Peer { id: *id, member }, &Request::Status))
+        });
+        let responses = join_all(requests).await.into_iter().flatten();
+        let ready = responses.filter(|response| {
+            matches!(response, Response::Status(other) if other.applied + MISSING_ENTRIES_MAX >= applied)
+        });
+        let (ready, quorum) = (ready.count(), status.voters.len() / 2 + 1);
+        if ready < quorum {
+            return Response::Failed(format!(
+                "cannot drain member {}: the cluster needs {quorum} other voters that are reachable and have caught \
+                 up, but has {ready}; first start the others",
+                self.number
+            ));
+        }
+        info!(
+            member = self.number,
+            "draining: the member stops after its open transactions"
+        );
+        self.must_stop.send_replace(true);
+        Response::Done
+    }
+
+    /// Announces to each other member once that this one has data.
+    async fn announce_start(&self, members: &[ClusterMember], informed: &mut BTreeSet<u16>) {
+        let others = members
+            .iter()
+            .filter(|member| !informed.contains(&member.number));
+        let requests = others.map(async |member| {
+            let response = self
+                .request(member.to_peer().ok()?, &Request::Started)
+                .await;
+            matches!(response, Some(Response::Done)).then_some(member.number)
+        });
+        let numbers = join_all(requests).await;
+        informed.extend(numbers.into_iter().flatten());
+    }
+
     /// Checks that a majority of these voters responds.
     async fn check_majority(
         &self,
@@ -312,11 +392,12 @@ impl Membership {
 
     /// Keeps the settings and the allowed keys up to date, and gives votes to new members, until the group
     /// stops.
-    pub(crate) async fn maintain(self, dir: PathBuf, mut settings: ClusterSettings) {
+    pub(crate) async fn maintain(self, mut settings: ClusterSettings) {
         let mut last_request = Instant::now();
         // The others learn of a new member shortly after it was added.
         let mut next_check = Instant::now() + REMOVAL_CHECK_INTERVAL;
         let mut introduced = Vec::new();
+        let mut informed = BTreeSet::from([self.number]);
         loop {
             let status = self.group.status();
             if status.role == Role::Stopped {
@@ -329,7 +410,7 @@ impl Membership {
                 if members != settings.members {
                     settings.members = members;
                     introduced.clear();
-                    if let Err(error) = settings.replace(&dir) {
+                    if let Err(error) = settings.replace(&self.dir) {
                         warn!(%error, "the list of the members is out of date");
                     }
                 }
@@ -349,6 +430,7 @@ impl Membership {
                 self.check_removal(&settings.members).await;
                 next_check = Instant::now() + REMOVAL_CHECK_INTERVAL;
             }
+            self.announce_start(&settings.members, &mut informed).await;
             sleep(INTERVAL).await;
         }
     }
@@ -404,6 +486,20 @@ impl Membership {
     }
 }
 
+/// Reports whether another member knows that the one with this directory was started before.
+pub(crate) async fn is_known_as_started(dir: &MemberDir) -> bool {
+    let network = TcpNetwork::new(&dir.key);
+    let others = dir
+        .settings
+        .members
+        .iter()
+        .filter(|member| member.number != dir.number);
+    let peers = others.filter_map(|member| member.to_peer().ok());
+    let requests = peers.map(|peer| request_from(&network, peer, &Request::WasStarted));
+    let mut responses = join_all(requests).await.into_iter();
+    responses.any(|response| matches!(response, Ok(Response::WasStarted(true))))
+}
+
 /// Sends a request to a member with the keys of a network.
 pub(crate) async fn request_from(
     network: &TcpNetwork,
@@ -411,8 +507,10 @@ pub(crate) async fn request_from(
     request: &Request,
 ) -> std::io::Result<Response> {
     let limit = match request {
-        Request::Add(_) | Request::Remove(_) => CHANGE_TIMEOUT,
-        Request::Status | Request::Leave => RESPONSE_TIMEOUT,
+        Request::Add(_) | Request::Remove(_) | Request::Drain => CHANGE_TIMEOUT,
+        Request::Status | Request::Leave | Request::Started | Request::WasStarted => {
+            RESPONSE_TIMEOUT
+        }
     };
     let request = borsh::to_vec(request).expect("writing to memory cannot fail");
     let response = timeout(limit, network.send_request(peer, request)).await??;

@@ -8,12 +8,13 @@ use pyralog_raft::{
 };
 use pyralog_store::Options;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::member::MemberError;
 use crate::member_dir::{ClusterMember, MemberDir};
-use crate::membership::{Membership, member_id};
+use crate::membership::{Membership, is_known_as_started, member_id};
 use crate::raft_log::LEASE;
 
 /// The only group.
@@ -38,13 +39,18 @@ impl RaftMember {
         machine: Arc<dyn StateMachine>,
     ) -> Result<Self, MemberError> {
         Self::check_data(dir, &[])?;
+        // The directory may be a copy from before the first start.
+        if dir.is_unused() && is_known_as_started(dir).await {
+            return Err(dir.lost().into());
+        }
         let has_logs = dir.path.join(LOGS).exists();
-        let own = dir.member();
+        let address = dir.peer_listen.map(|address| address.to_string());
+        let address = address.unwrap_or_else(|| dir.member().peer_address.clone());
         let listen = |source| MemberError::Listen {
-            address: own.peer_address.clone(),
+            address: address.clone(),
             source,
         };
-        let listener = TcpListener::bind(&own.peer_address).await.map_err(listen)?;
+        let listener = TcpListener::bind(&address).await.map_err(listen)?;
         let id = member_id(dir.number);
         let logs = dir.path.join(LOGS);
         let logs = LogStore::open(&logs, dir.settings.id, id, Options::default())?;
@@ -70,11 +76,12 @@ impl RaftMember {
             network,
             number: dir.number,
             was_removed: Arc::default(),
+            must_stop: watch::Sender::new(false),
+            dir: dir.path.clone(),
         };
         host.set_service(Arc::new(membership.clone()));
-        let maintenance = membership.clone();
-        tokio::spawn(maintenance.maintain(dir.path.clone(), dir.settings.clone()));
         dir.mark_used()?;
+        tokio::spawn(membership.clone().maintain(dir.settings.clone()));
         Ok(Self {
             group,
             host,
@@ -96,12 +103,6 @@ impl RaftMember {
     pub(crate) fn failure(&self) -> Option<String> {
         let failure = self.host.failure().map(str::to_owned);
         failure.or_else(|| self.group.status().failure)
-    }
-
-    /// Reports whether this member leads the cluster, and reaches a majority.
-    pub(crate) async fn leads(&self) -> bool {
-        self.group.status().role == Role::Leader
-            && timeout(LEASE, self.group.confirm_leadership()).await == Ok(true)
     }
 
     /// Reports whether another member has removed this one.

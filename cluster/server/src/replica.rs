@@ -18,6 +18,7 @@ use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstalle
 use pyralog_session::ROWS;
 use pyralog_store::Options;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
+use tokio::sync::watch;
 
 use crate::member::MemberError;
 use crate::raft_log::RaftLog;
@@ -26,7 +27,7 @@ use crate::raft_log::RaftLog;
 const PARTITION: PartitionId = PartitionId::new(0);
 /// Start of the names of directories with copies from and for other members. Each has its own number.
 const SNAPSHOT: &str = "snapshot-";
-/// Time that a snapshot waits for the sessions of a former leader. Too low: the member must restart. Too
+/// Time that a snapshot waits for the sessions of this member to end. Too low: the member must restart. Too
 /// high: it stays behind.
 const SESSIONS_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -49,6 +50,8 @@ struct Parts {
     next_snapshot: AtomicU64,
     /// Number of snapshots that have replaced the rows.
     installed_count: AtomicU64,
+    /// Whether a snapshot waits for the database to be closed, or is replacing its rows.
+    is_installing: watch::Sender<bool>,
 }
 
 impl Replica {
@@ -66,6 +69,7 @@ impl Replica {
             pyramid: Mutex::default(),
             next_snapshot: AtomicU64::new(0),
             installed_count: AtomicU64::new(0),
+            is_installing: watch::Sender::new(false),
         };
         let pyramid = replica.open_rows()?;
         *replica.lock() = Some(pyramid);
@@ -76,6 +80,11 @@ impl Replica {
     pub(crate) fn pyramid(&self) -> io::Result<Arc<Pyramid>> {
         let pyramid = self.0.lock().clone();
         pyramid.ok_or_else(not_open)
+    }
+
+    /// Returns whether a snapshot replaces the rows now. It needs the database to be closed.
+    pub(crate) fn is_installing(&self) -> watch::Receiver<bool> {
+        self.0.is_installing.subscribe()
     }
 
     /// Returns the number of snapshots that have replaced the rows since the start.
@@ -321,7 +330,11 @@ impl SnapshotInstaller for ReceivedFiles {
         stored.map_err(io::Error::other)?;
         drop(received);
         sync_dirs(&self.dir)?;
-        self.replica.0.exchange(&self.dir)
+        let replica = &self.replica.0;
+        replica.is_installing.send_replace(true);
+        let exchanged = replica.exchange(&self.dir);
+        replica.is_installing.send_replace(false);
+        exchanged
     }
 }
 

@@ -13,36 +13,36 @@ use pyralog_sql::{
     SystemCatalog, SystemRelation, Text, TimeZone, Timestamp, TransactionModes,
 };
 use pyralog_wire::{Interrupt, ScramVerifier};
-use tokio::runtime::Handle;
 use tokio::task::block_in_place;
-use tokio::time::sleep;
 
 use crate::database::{Database, now, read_error};
-use crate::locks::{LockError, LockOwner, LockScope, LockTarget};
+use crate::leader::{
+    LeaderClient, LockRequest, Operation, Output, unexpected_response, wait_blocking,
+};
+use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
-use crate::sequences::next_state;
+use crate::sequences::{SequenceRules, next_state};
 use crate::settings::{MODE_SETTINGS, SessionSettings, mode_setting};
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
 /// wait. Too high: long statements take longer.
 const HAND_OVER_TIME: Duration = Duration::from_micros(100);
 
-/// Completes with an error after the time of the setting `lock_timeout`; never without one.
-pub(crate) async fn lock_timeout(timeout: Option<Duration>) -> pyralog_wire::SqlError {
-    match timeout {
-        Some(timeout) => sleep(timeout).await,
-        None => std::future::pending().await,
-    }
-    pyralog_wire::SqlError::new("55P03", "canceling statement due to lock timeout")
-}
-
 /// Identity of a session.
 pub(crate) struct Client {
     pub(crate) database: Database,
     pub(crate) process_id: i32,
     pub(crate) interrupt: Interrupt,
-    /// Owner of all locks of the session.
-    pub(crate) owner: LockOwner,
+    pub(crate) leader: Arc<LeaderClient>,
+}
+
+impl Client {
+    /// Converts the error of a statement. If it was canceled, names the cause: cancel request, timeout or shutdown.
+    pub(crate) fn convert_error(&self, error: SqlError) -> pyralog_wire::SqlError {
+        let cause = self.interrupt.check().err();
+        let cause = cause.filter(|_| error.state() == SqlState::QUERY_CANCELED);
+        cause.unwrap_or_else(|| error.into())
+    }
 }
 
 /// Values for `currval` and `lastval`.
@@ -144,35 +144,18 @@ impl Context<'_> {
         arguments: &[Datum],
         (scope, strength, wait): (LockScope, LockStrength, LockWait),
     ) -> Result<bool, SqlError> {
-        let client = self.client;
         let timeout = self.settings.borrow().current.timeout("lock_timeout");
-        let target = LockTarget::Advisory(advisory_key(arguments));
-        let locked = async {
-            tokio::select! {
-                locked = client.database.locks().lock(
-                    (client.owner, scope), target, strength, wait
-                ) => Ok(locked),
-                error = client.interrupt.requested() => Err(error),
-                error = lock_timeout(timeout) => Err(error),
-            }
+        let lock = LockRequest {
+            target: LockTarget::Advisory(advisory_key(arguments)),
+            mode: strength.into(),
+            wait,
         };
-        let locked = block_in_place(|| Handle::current().block_on(locked));
-        match locked {
-            Ok(Ok(())) => Ok(true),
-            Ok(Err(LockError::NotAvailable)) => Ok(false),
-            Ok(Err(error @ LockError::TooMany)) => {
-                let hint = "Release some, or end the transaction.";
-                Err(SqlError::new(SqlState::OUT_OF_MEMORY, error.to_string()).with_hint(hint))
-            }
-            Ok(Err(LockError::Deadlock)) => Err(SqlError::new(
-                SqlState::DEADLOCK_DETECTED,
-                "deadlock detected",
-            )),
-            Err(error) if error.code() == SqlState::LOCK_NOT_AVAILABLE.code() => {
-                Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, error.message()))
-            }
-            Err(error) => Err(SqlError::new(SqlState::QUERY_CANCELED, error.message())),
-        }
+        let refused = wait_blocking(self.client.leader.lock(scope, vec![lock], timeout))?;
+        Ok(refused.is_none())
+    }
+
+    pub(crate) fn call_leader(&self, operation: Operation) -> Result<Output, SqlError> {
+        wait_blocking(self.client.leader.call(operation))
     }
 }
 
@@ -284,23 +267,28 @@ impl pyralog_sql::Session for Context<'_> {
         self.client.database.next_row_number()
     }
 
-    fn reserve_object_ids(&self, least: ObjectId) -> ObjectId {
-        self.client.database.reserve_object_ids(least)
+    fn reserve_object_ids(&self, least: ObjectId) -> Result<ObjectId, SqlError> {
+        match self.call_leader(Operation::ReserveObjectIds(least))? {
+            Output::ObjectId(first) => Ok(first),
+            _ => Err(unexpected_response()),
+        }
     }
 
     fn next_sequence_value(&self, id: ObjectId) -> Result<i64, SqlError> {
         if !id.is_temporary() {
             self.check_writable("nextval()")?;
         }
-        let sequence = self.sequence(id)?;
+        let rules = SequenceRules::new(self.sequence(id)?);
         let value = if id.is_temporary() {
             let temporary = &mut self.numbers.borrow_mut().temporary;
-            let next = next_state(sequence, temporary.get(&id).copied())?;
+            let next = next_state(&rules, temporary.get(&id).copied())?;
             temporary.insert(id, next);
             next.last_value
         } else {
-            let database = &self.client.database;
-            database.sequences().next(sequence, database)?
+            match self.call_leader(Operation::NextValue(rules))? {
+                Output::Value(value) => value,
+                _ => return Err(unexpected_response()),
+            }
         };
         self.record_value(id, value, true);
         Ok(value)
@@ -323,11 +311,13 @@ impl pyralog_sql::Session for Context<'_> {
     }
 
     fn sequence_state(&self, sequence: ObjectId) -> Result<Option<(i64, bool)>, SqlError> {
-        let database = &self.client.database;
         let state = if sequence.is_temporary() {
             self.numbers.borrow().temporary.get(&sequence).copied()
         } else {
-            database.sequences().get(sequence, database)?
+            match self.call_leader(Operation::GetSequence(sequence))? {
+                Output::Sequence(state) => state,
+                _ => return Err(unexpected_response()),
+            }
         };
         Ok(state.map(|state| (state.last_value, state.is_called)))
     }
@@ -349,8 +339,7 @@ impl pyralog_sql::Session for Context<'_> {
             let temporary = &mut self.numbers.borrow_mut().temporary;
             temporary.insert(sequence, state);
         } else {
-            let database = &self.client.database;
-            database.sequences().set(sequence, state, database)?;
+            self.call_leader(Operation::SetSequence(sequence, state))?;
         }
         if is_called {
             self.record_value(sequence, last_value, false);
@@ -392,12 +381,10 @@ impl SystemCatalog for Context<'_> {
                 let key = advisory_key(arguments);
                 let is_shared = function.ends_with("shared");
                 let strength = if is_shared { shared } else { exclusive };
-                let locks = self.client.database.locks();
-                let had_lock = locks.unlock(self.client.owner, key, strength);
-                return Ok(Datum::Bool(had_lock));
+                return wait_blocking(self.client.leader.unlock(key, strength)).map(Datum::Bool);
             }
             "pg_advisory_unlock_all" => {
-                self.client.database.locks().unlock_all(self.client.owner);
+                self.client.leader.unlock_all();
                 return Ok(void());
             }
             "pg_notify" => {

@@ -138,7 +138,7 @@ impl ClientSession {
         RollbackPoint {
             settings: self.settings.clone(),
             channel_command_count: self.channel_commands.len(),
-            locks: self.client.database.locks().position(self.client.owner),
+            locks: self.client.leader.position(),
             writes: self.begin().writes.savepoint(),
         }
     }
@@ -150,11 +150,7 @@ impl ClientSession {
             .retain(|_, cursor| cursor.opened_at <= point.writes);
         self.settings = point.settings;
         self.channel_commands.truncate(point.channel_command_count);
-        let client = &self.client;
-        client
-            .database
-            .locks()
-            .release_since(client.owner, point.locks);
+        self.client.leader.release_since(point.locks);
     }
 
     pub(crate) async fn execute_command(
@@ -343,7 +339,7 @@ impl ClientSession {
         }
         self.statements.clear();
         self.events.push(SessionEvent::Deallocate(None));
-        self.client.database.locks().unlock_all(self.client.owner);
+        self.client.leader.unlock_all();
         self.channel_commands.push(ChannelCommand::Unlisten(None));
         self.settings.discard_all();
         Ok(complete("DISCARD ALL"))

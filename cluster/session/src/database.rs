@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -15,12 +15,12 @@ use pyralog_primitives::codec::Version;
 use pyralog_primitives::tree_head::{SignedTreeHead, TreeHead};
 use pyralog_primitives::{LeafCount, LeafIndex, SecretKey, TimestampMs};
 use pyralog_pyramid::{
-    ColumnErasure, CommitError, ErasedColumns, Erasure, LatestBits, PartitionId, PartitionSnapshot,
-    Pyramid, SnapshotError,
+    ColumnErasure, CommitError, ErasedColumns, Erasure, LatestBits, MaintenanceError, PartitionId,
+    PartitionSnapshot, Pyramid, SnapshotError,
 };
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
-use pyralog_sql::catalog::{Catalog, Name, ObjectId};
+use pyralog_sql::catalog::{Catalog, Name};
 use pyralog_sql::command::{
     Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
 };
@@ -38,11 +38,10 @@ use crate::activity::Clients;
 use crate::anchoring::AnchorRequests;
 use crate::commands::{check_counts, commit_error, sort_writes};
 use crate::external::{DatabaseRows, ExternalTables};
-use crate::locks::LockTable;
+use crate::leader::{Gateway, LeaderService, PeerNotification};
 use crate::memory::{column_cache_bytes, large_read_bytes, new_pool};
 use crate::monitor::Monitor;
 use crate::notifications::Notifications;
-use crate::sequences::{Sequences, next_unused_id};
 use crate::session::ClientSession;
 
 /// Error of opening a database. The operator must act; nothing has changed.
@@ -100,10 +99,6 @@ const IDS: &str = "ids";
 /// Directory of the temporary files of large reads.
 const SPILL: &str = "spill";
 
-/// Ids that a statement may give to new objects. Too low: two concurrent statements give the same id.
-/// Too high: the ids are used up sooner.
-const OBJECT_IDS_PER_STATEMENT: u32 = 4_096;
-
 /// Users besides the roles of the database, with their passwords. They log in as `postgres`.
 pub type Users = BTreeMap<String, ScramVerifier>;
 
@@ -130,9 +125,7 @@ struct Parts {
     /// Catalogue of the latest version that a session has read.
     catalog: Mutex<Option<Arc<Catalog>>>,
     next_number: AtomicU64,
-    next_object: AtomicU32,
-    locks: LockTable,
-    sequences: Sequences,
+    topology: Topology,
     clients: Clients,
     monitor: Monitor,
     notifications: Notifications,
@@ -146,6 +139,14 @@ struct Parts {
     external: OnceLock<Arc<dyn ExternalTables>>,
     /// Key that signs the heads of the record log.
     signing_key: OnceLock<SecretKey>,
+}
+
+/// Location of the state that all sessions share.
+pub(crate) enum Topology {
+    /// This process has the only copy of the database.
+    Single(Box<LeaderService>),
+    /// The leader of a cluster has the state.
+    Cluster(Arc<dyn Gateway>),
 }
 
 /// State of the database at a moment.
@@ -167,19 +168,36 @@ impl Database {
         if !pyramid.position(PARTITION).is_empty() {
             return Err(OpenError::Replicated);
         }
-        Self::new(dir, name, users, Arc::new(pyramid), obelisk)
+        let service = LeaderService::new(&pyramid.snapshot(PARTITION)?)?;
+        let topology = Topology::Single(Box::new(service));
+        Ok(Self::new(
+            dir,
+            name,
+            users,
+            Arc::new(pyramid),
+            obelisk,
+            topology,
+        ))
     }
 
-    /// Opens the database with the rows of a member that leads a cluster. `worker` is the member's own.
+    /// Opens the database with the rows of a member of a cluster. `worker` is the member's own.
     pub fn open_member(
         dir: &Path,
         name: Name,
-        users: Users,
         pyramid: Arc<Pyramid>,
         worker: WorkerId,
+        gateway: Arc<dyn Gateway>,
     ) -> Result<Self, OpenError> {
         let obelisk = Obelisk::open(&dir.join(IDS), worker, Box::new(SystemClock))?;
-        Self::new(dir, name, users, pyramid, obelisk)
+        let topology = Topology::Cluster(gateway);
+        Ok(Self::new(
+            dir,
+            name,
+            Users::new(),
+            pyramid,
+            obelisk,
+            topology,
+        ))
     }
 
     fn new(
@@ -188,12 +206,10 @@ impl Database {
         users: Users,
         pyramid: Arc<Pyramid>,
         obelisk: Obelisk,
-    ) -> Result<Self, OpenError> {
+        topology: Topology,
+    ) -> Self {
         let cluster = pyramid.cluster().get();
-        let rows = pyramid.snapshot(PARTITION)?;
-        let next_object = AtomicU32::new(next_unused_id(&rows)?);
-        drop(rows);
-        Ok(Self(Arc::new(Parts {
+        Self(Arc::new(Parts {
             origin: Origin {
                 cluster,
                 database: name,
@@ -203,9 +219,7 @@ impl Database {
             users,
             catalog: Mutex::default(),
             next_number: AtomicU64::new(0),
-            next_object,
-            locks: LockTable::default(),
-            sequences: Sequences::default(),
+            topology,
             clients: Clients::default(),
             monitor: Monitor::default(),
             notifications: Notifications::default(),
@@ -216,7 +230,7 @@ impl Database {
             spill_dir: dir.join(SPILL),
             external: OnceLock::new(),
             signing_key: OnceLock::new(),
-        })))
+        }))
     }
 
     /// Sets the key that signs the heads of the record log, for clients with the setting
@@ -295,15 +309,19 @@ impl Database {
     }
 
     /// Empties the column cache, which may have erased values.
-    pub(crate) fn clear_column_cache(&self) {
+    pub fn clear_column_cache(&self) {
         if let Some(engine) = self.started_query_engine() {
             engine.clear_cache();
         }
     }
 
-    /// Returns the number of sessions that wait for locks of other sessions.
+    /// Returns the number of sessions that wait for locks of other sessions. A member of a cluster does not
+    /// know it, and returns 0.
     pub fn waiting_session_count(&self) -> usize {
-        self.0.locks.waiting_count()
+        match self.topology() {
+            Topology::Single(service) => service.waiting_count(),
+            Topology::Cluster(_) => 0,
+        }
     }
 
     /// Returns the memory that all sessions share.
@@ -331,12 +349,35 @@ impl Database {
         Ok(())
     }
 
-    pub(crate) fn locks(&self) -> &LockTable {
-        &self.0.locks
+    pub(crate) fn topology(&self) -> &Topology {
+        &self.0.topology
     }
 
-    pub(crate) fn sequences(&self) -> &Sequences {
-        &self.0.sequences
+    /// Returns the connection to the leader; `None` if the database is not replicated.
+    pub(crate) fn gateway(&self) -> Option<&Arc<dyn Gateway>> {
+        match self.topology() {
+            Topology::Single(_) => None,
+            Topology::Cluster(gateway) => Some(gateway),
+        }
+    }
+
+    /// Waits until the rows contain all transactions that were committed before the call.
+    async fn wait_for_read(&self) -> Result<(), SqlError> {
+        match self.gateway() {
+            Some(gateway) => Ok(gateway.wait_for_read().await?),
+            None => Ok(()),
+        }
+    }
+
+    /// Delivers notifications from other members. Ends the sessions that have too many unread ones.
+    pub fn deliver_notifications(&self, notifications: &[PeerNotification]) {
+        for process_id in self.0.notifications.deliver(notifications) {
+            warn!(
+                process_id,
+                "ending a session that does not read its notifications"
+            );
+            self.0.clients.stop(process_id, true);
+        }
     }
 
     pub(crate) fn notifications(&self) -> &Notifications {
@@ -347,19 +388,19 @@ impl Database {
         &self.0.anchor_requests
     }
 
+    /// Reads a part of the record log for [`Self::prove_latest`]. Returns whether it was the last one.
+    pub(crate) fn read_latest(&self) -> Result<bool, SqlError> {
+        self.0.pyramid.read_latest(PARTITION).map_err(read_error)
+    }
+
     /// Commits to the latest records of all rows, and proves that `record` is one of them; `None` if it
-    /// is not.
-    pub(crate) fn prove_latest(
-        &self,
-        record: LeafIndex,
-        interrupt: &Interrupt,
-    ) -> Result<Option<LatestBits>, SqlError> {
-        let pyramid = &self.0.pyramid;
-        while !pyramid.read_latest(PARTITION).map_err(read_error)? {
-            let checked = interrupt.check();
-            checked.map_err(|error| SqlError::new(SqlState::QUERY_CANCELED, error.message()))?;
-        }
-        pyramid.prove_latest(PARTITION, record).map_err(read_error)
+    /// is not. In a cluster, only the leader can.
+    pub(crate) fn prove_latest(&self, record: LeafIndex) -> Result<Option<LatestBits>, SqlError> {
+        let bits = self.0.pyramid.prove_latest(PARTITION, record);
+        bits.map_err(|error| match error {
+            MaintenanceError::Commit(error) => commit_error(&error),
+            error => read_error(error),
+        })
     }
 
     /// Returns a snapshot of all rows with their records.
@@ -428,12 +469,6 @@ impl Database {
         self.0.next_number.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(crate) fn reserve_object_ids(&self, least: ObjectId) -> ObjectId {
-        let next = &self.0.next_object;
-        next.fetch_max(least.get(), Ordering::Relaxed);
-        ObjectId::new(next.fetch_add(OBJECT_IDS_PER_STATEMENT, Ordering::Relaxed))
-    }
-
     pub(crate) fn snapshot(&self) -> Result<Snapshot, SqlError> {
         let rows = self.0.pyramid.snapshot(PARTITION).map_err(read_error)?;
         let catalog = self.catalog(&rows)?;
@@ -489,15 +524,15 @@ impl Database {
         block_on(self.next_id()).map(u64::cast_signed)
     }
 
-    /// Commits the changes of a transaction. `catalog_version` is that of the catalogue with which
-    /// they were made, and `eraser` the role that has erased rows.
-    pub(crate) async fn commit(
+    /// Returns the command with the changes of a transaction. `catalog_version` is that of the catalogue with
+    /// which they were made, and `eraser` the role that has erased rows.
+    pub(crate) async fn build_command(
         &self,
         source: &mut CommandIds,
         parts: CommandParts,
         (snapshot, catalog_version): (&Snapshot, LeafCount),
         eraser: Option<&str>,
-    ) -> Result<(), SqlError> {
+    ) -> Result<Command, SqlError> {
         let mut writes = parts.writes;
         let transaction = TransactionNumber::new(self.next_id().await?);
         for schema in &parts.schemas {
@@ -513,7 +548,7 @@ impl Database {
         sort_writes(&mut writes);
         let (writes, index_writes, conditions) =
             check_counts(writes, parts.index_writes, parts.conditions)?;
-        let command = Command {
+        Ok(Command {
             format: Version::V1,
             id: source.next_command(self).await?,
             transaction,
@@ -524,7 +559,11 @@ impl Database {
             writes,
             index_writes,
             conditions,
-        };
+        })
+    }
+
+    /// Applies a command durably. In a cluster, only the leader can.
+    pub(crate) async fn apply(&self, command: Command) -> Result<(), SqlError> {
         let committed = self.0.pyramid.commit(PARTITION, command).await;
         committed.map(|_| ()).map_err(|error| commit_error(&error))
     }
@@ -613,7 +652,8 @@ impl Database {
             ..CommandParts::default()
         };
         let version = snapshot.rows.catalog_version();
-        block_on(self.commit(source, parts, (snapshot, version), None))
+        let command = block_on(self.build_command(source, parts, (snapshot, version), None))?;
+        block_on(self.apply(command))
     }
 
     pub(crate) fn users(&self) -> &Users {
@@ -653,6 +693,7 @@ impl Backend for Database {
         &self,
         user: &str,
     ) -> Result<Option<ScramVerifier>, pyralog_wire::SqlError> {
+        self.wait_for_read().await?;
         self.find_password(user)
     }
 
@@ -661,6 +702,7 @@ impl Backend for Database {
         login: Login,
         interrupt: Interrupt,
     ) -> Result<ClientSession, pyralog_wire::SqlError> {
+        self.wait_for_read().await?;
         let snapshot = self.snapshot()?;
         let role = self.login_role(&login, &snapshot.catalog)?;
         if login.database != *self.0.origin.database {

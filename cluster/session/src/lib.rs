@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! pyralog_wire::serve ─▶ ClientSession ─▶ pyralog_sql       statements, on a snapshot
-//!                              │    └───▶ LockTable         order of transactions
+//!                              ├────────▶ LeaderService     locks and sequences; in a cluster, on the leader
 //!                              ├────────▶ Pyramid::commit   changes, if their conditions hold
 //!                              └────────▶ Obelisk           ids of transactions and rows
 //! ```
@@ -55,6 +55,7 @@ mod cursor;
 mod database;
 mod external;
 mod large_read;
+mod leader;
 mod locks;
 mod login;
 mod memory;
@@ -72,6 +73,10 @@ pub use anchoring::AnchorService;
 pub use cursor::ClientCursor;
 pub use database::{AcceptClockError, Database, OpenError, ROWS, Users, WeakDatabase};
 pub use external::{ExternalRows, ExternalSchema, ExternalTables, VisitPair};
+pub use leader::{
+    CallError, Epoch, Gateway, LeaderService, LeadershipLost, PeerNotification, Request, Response,
+    Unavailable,
+};
 pub use login::PasswordError;
 pub use monitor::{Observer, StatementReport, Usage};
 pub use session::ClientSession;

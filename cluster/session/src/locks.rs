@@ -17,8 +17,10 @@
 //! tables and advisory locks also wait for earlier ones in the queue.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_sql::write::LockPurpose;
 use pyralog_sql::{LockStrength, LockWait};
 use tokio::sync::oneshot;
@@ -34,18 +36,26 @@ fn conflict(first: LockStrength, second: LockStrength) -> bool {
 }
 
 /// Object of a lock.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub(crate) enum LockTarget {
     /// Row or index entry, by its key.
-    Key(Arc<[u8]>),
+    Key(#[borsh(serialize_with = "write_key", deserialize_with = "read_key")] Arc<[u8]>),
     /// Table, by the prefix of its rows.
-    Table(Arc<[u8]>),
+    Table(#[borsh(serialize_with = "write_key", deserialize_with = "read_key")] Arc<[u8]>),
     /// Number of an advisory lock, and whether it consists of two numbers.
     Advisory((bool, i64)),
 }
 
+fn write_key(key: &Arc<[u8]>, writer: &mut impl io::Write) -> io::Result<()> {
+    key.as_ref().serialize(writer)
+}
+
+fn read_key(reader: &mut impl io::Read) -> io::Result<Arc<[u8]>> {
+    Vec::deserialize_reader(reader).map(Arc::from)
+}
+
 /// Strength and purpose of a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct LockMode {
     pub(crate) strength: LockStrength,
     pub(crate) purpose: LockPurpose,
@@ -84,19 +94,26 @@ const ADVISORY_COUNT_MAX: usize = 10_000;
 /// notices.
 const TARGET_CAPACITY_MIN: usize = 1_024;
 
-/// Number of a session that holds locks.
+/// Session that holds locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LockOwner(u64);
+pub(crate) struct LockOwner {
+    member: u16,
+    session: u64,
+}
 
 impl LockOwner {
-    /// Wraps a number, which no other transaction may have.
-    pub(crate) const fn new(number: u64) -> Self {
-        Self(number)
+    /// Names a session by the number of its member, and its own number there.
+    pub(crate) const fn of_session(member: u16, session: u64) -> Self {
+        Self { member, session }
+    }
+
+    pub(crate) const fn member(self) -> u16 {
+        self.member
     }
 }
 
 /// Error of a lock request. The transaction holds its earlier locks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, BorshSerialize, BorshDeserialize)]
 pub(crate) enum LockError {
     /// The transaction would wait for one that waits for it.
     #[error("deadlock detected")]
@@ -107,6 +124,12 @@ pub(crate) enum LockError {
     /// The session holds too many locks to take another advisory one.
     #[error("out of memory for locks")]
     TooMany,
+    /// The request has waited for as long as the setting `lock_timeout` permits.
+    #[error("canceling statement due to lock timeout")]
+    Timeout,
+    /// The session was interrupted while the request waited.
+    #[error("canceling statement")]
+    Canceled,
 }
 
 /// All locks of a database.
@@ -131,7 +154,9 @@ struct HeldLocks {
 }
 
 /// Position in the lock log of a transaction, to which a rollback to a savepoint returns.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize,
+)]
 pub(crate) struct LockPosition(usize);
 
 #[derive(Debug, Default)]
@@ -207,7 +232,7 @@ impl Holder {
 }
 
 /// Time for which a session takes a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) enum LockScope {
     /// Until the transaction ends.
     Transaction,
@@ -464,11 +489,30 @@ impl LockTable {
         self.locks().waiting.len()
     }
 
-    /// Returns the point at which a transaction is, for [`Self::release_since`].
-    pub(crate) fn position(&self, owner: LockOwner) -> LockPosition {
+    /// Returns the point at which a transaction is, for [`Self::release_since`], and whether its session holds
+    /// session-level locks.
+    pub(crate) fn held(&self, owner: LockOwner) -> (LockPosition, bool) {
         let locks = self.locks();
         let held = locks.held.get(&owner);
-        LockPosition(held.map_or(0, |held| held.log.len()))
+        held.map_or_else(Default::default, |held| {
+            (LockPosition(held.log.len()), !held.advisory.is_empty())
+        })
+    }
+
+    /// Reports whether any transaction holds locks, or waits for one.
+    pub(crate) fn has_transactions(&self) -> bool {
+        let locks = self.locks();
+        !locks.waiting.is_empty() || locks.held.values().any(|held| !held.log.is_empty())
+    }
+
+    /// Releases all locks of the sessions on a member.
+    pub(crate) fn release_member(&self, member: u16) {
+        let sessions = LockOwner::of_session(member, 0)..=LockOwner::of_session(member, u64::MAX);
+        let owners: Vec<_> = (self.locks().held.range(sessions).map(|(owner, _)| *owner)).collect();
+        for owner in owners {
+            self.end_transaction(owner);
+            self.unlock_all(owner);
+        }
     }
 
     /// Releases the locks that a transaction has taken after a position.

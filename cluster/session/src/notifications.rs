@@ -5,7 +5,8 @@
 //!
 //! Invariant: a listener gets the notifications of a transaction in their order, without duplicates.
 //!
-//! Failure model: notifications are not stored. A client that was disconnected has missed them.
+//! Failure model: notifications are not stored. A client that was disconnected has missed them. In a cluster, the
+//! leader relays them to the other members, and a failover ends the sessions that listen.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,6 +15,8 @@ use pyralog_sql::catalog::Name;
 use pyralog_sql::{SqlError, SqlState};
 use pyralog_wire::session::Notification;
 use tokio::sync::Notify;
+
+use crate::leader::PeerNotification;
 
 /// Maximum length of a payload, as in `PostgreSQL`.
 const PAYLOAD_BYTES_MAX: usize = 7_999;
@@ -46,6 +49,41 @@ pub(crate) struct Notifications(Mutex<BTreeMap<i32, Listener>>);
 struct Listener {
     channels: BTreeSet<Name>,
     inbox: Arc<Inbox>,
+}
+
+impl Listener {
+    fn receive(&self, notifications: &[PeerNotification]) {
+        for notification in notifications {
+            let channel = Name::new(&notification.channel);
+            if channel.is_ok_and(|channel| self.channels.contains(&channel)) {
+                self.inbox.queue().push_back(Notification {
+                    process_id: notification.process_id,
+                    channel: notification.channel.clone(),
+                    payload: notification.payload.clone(),
+                });
+                self.inbox.signal.notify_one();
+            }
+        }
+    }
+}
+
+/// Returns the notifications of a transaction, without duplicates.
+pub(crate) fn collect_notifications(
+    commands: &[ChannelCommand],
+    process_id: i32,
+) -> Vec<PeerNotification> {
+    let mut seen = BTreeSet::new();
+    let notifications = commands.iter().filter_map(|command| match command {
+        ChannelCommand::Notify(channel, payload) if seen.insert((channel, payload)) => {
+            Some(PeerNotification {
+                process_id,
+                channel: channel.to_string(),
+                payload: payload.clone(),
+            })
+        }
+        _ => None,
+    });
+    notifications.collect()
 }
 
 impl Inbox {
@@ -89,11 +127,15 @@ impl Notifications {
         Ok(())
     }
 
-    /// Runs the commands of a transaction that has committed.
-    pub(crate) fn run(&self, commands: Vec<ChannelCommand>, process_id: i32, inbox: &Arc<Inbox>) {
+    /// Runs the commands of a transaction that has committed. Returns whether the session listens afterwards.
+    pub(crate) fn run(
+        &self,
+        commands: Vec<ChannelCommand>,
+        process_id: i32,
+        inbox: &Arc<Inbox>,
+    ) -> bool {
+        let notifications = collect_notifications(&commands, process_id);
         let mut listeners = self.listeners();
-        let mut sent = BTreeSet::new();
-        let mut notifications = Vec::new();
         for command in commands {
             match command {
                 ChannelCommand::Listen(channel) => {
@@ -111,24 +153,25 @@ impl Notifications {
                         listener.channels.remove(&channel);
                     }
                 }
-                ChannelCommand::Notify(channel, payload) => {
-                    if sent.insert((channel.clone(), payload.clone())) {
-                        notifications.push((channel, payload));
-                    }
-                }
+                ChannelCommand::Notify(..) => {}
             }
         }
-        for (channel, payload) in notifications {
-            let listening = listeners.values();
-            for listener in listening.filter(|listener| listener.channels.contains(&channel)) {
-                listener.inbox.queue().push_back(Notification {
-                    process_id,
-                    channel: channel.to_string(),
-                    payload: payload.clone(),
-                });
-                listener.inbox.signal.notify_one();
-            }
+        for listener in listeners.values() {
+            listener.receive(&notifications);
         }
+        let own = listeners.get(&process_id);
+        own.is_some_and(|listener| !listener.channels.is_empty())
+    }
+
+    /// Delivers notifications from other members. Their senders have committed already, so listeners whose queue
+    /// is full are removed instead. Returns their process ids.
+    pub(crate) fn deliver(&self, notifications: &[PeerNotification]) -> Vec<i32> {
+        let mut listeners = self.listeners();
+        let full = listeners.extract_if(.., |_, listener| {
+            listener.receive(notifications);
+            listener.inbox.queue().len() > 2 * QUEUE_LENGTH_MAX
+        });
+        full.map(|(process_id, _)| process_id).collect()
     }
 
     /// Removes a session that has ended.

@@ -4,31 +4,35 @@ use std::path::Path;
 
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{LeafCount, LeafIndex};
-use pyralog_pyramid::{ProofScope, ProveError};
+use pyralog_pyramid::{LatestBits, ProofScope, ProveError};
 use pyralog_records::{Schema, TreeHeadUpdate};
 use pyralog_sql::catalog::{ObjectId, Privileges, Relation};
 use pyralog_sql::{Datum, Session as _, SqlError, SqlState};
-use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
 use crate::anchoring::anchored_count;
 use crate::context::Context;
 use crate::database::read_error;
+use crate::leader::{Operation, Output, unexpected_response, wait_blocking};
 
 impl Context<'_> {
     /// Anchors all committed records, and returns the number of anchored ones.
     pub(crate) fn anchor(&self) -> Result<Datum, SqlError> {
-        let (client, database) = (self.client, &self.client.database);
-        let anchored = async {
-            tokio::select! {
-                anchored = database.anchor_requests().request() => anchored,
-                error = client.interrupt.requested() => {
-                    Err(SqlError::new(SqlState::QUERY_CANCELED, error.message()))
-                }
-            }
-        };
-        block_in_place(|| Handle::current().block_on(anchored))?;
-        anchored_count(&database.record_log().map_err(read_error)?)
+        self.call_leader(Operation::Anchor)?;
+        wait_blocking(self.client.leader.wait_for_read())?;
+        anchored_count(&self.client.database.record_log().map_err(read_error)?)
+    }
+
+    /// Commits to the latest records of all rows, and proves that `record` is one of them; `None` if it
+    /// is not.
+    fn prove_latest(&self, record: LeafIndex) -> Result<Option<LatestBits>, SqlError> {
+        while let Output::IsComplete(false) = self.call_leader(Operation::ReadLatest)? {
+            self.check_canceled()?;
+        }
+        match self.call_leader(Operation::ProveLatest(record))? {
+            Output::Latest(bits) => Ok(bits.map(|bits| *bits)),
+            _ => Err(unexpected_response()),
+        }
     }
 
     /// Copies the rows to a new directory of the server, and returns the number of records:
@@ -103,8 +107,7 @@ impl Context<'_> {
             _ => ProofScope::Version,
         };
         let proof = if arguments.get(3) == Some(&Datum::Bool(true)) {
-            let (database, interrupt) = (&self.client.database, &self.client.interrupt);
-            let bits = block_in_place(|| database.prove_latest(index, interrupt))?;
+            let bits = self.prove_latest(index)?;
             let bits = bits.ok_or_else(|| prove_error(ProveError::NotLatest(index)))?;
             self.anchor()?;
             let log = self.client.database.record_log().map_err(read_error)?;

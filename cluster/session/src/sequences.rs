@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_pyramid::{PartitionSnapshot, SequenceState};
 use pyralog_sql::catalog::{ObjectId, Sequence};
 use pyralog_sql::command::TableId;
@@ -20,6 +21,33 @@ const RESERVED_MIN: u64 = 32;
 const RESERVED_MAX: u64 = 4_096;
 /// Attempts to write a row while others change the catalogue.
 const ATTEMPTS_MAX: usize = 100;
+
+/// Parts of the definition of a sequence that decide its next number. The leader cannot look them up, because
+/// the definition may not be committed yet.
+#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct SequenceRules {
+    id: ObjectId,
+    name: String,
+    start: i64,
+    increment: i64,
+    min: i64,
+    max: i64,
+    is_cyclic: bool,
+}
+
+impl SequenceRules {
+    pub(crate) fn new(sequence: &Sequence) -> Self {
+        Self {
+            id: sequence.id,
+            name: sequence.name.to_string(),
+            start: sequence.start,
+            increment: sequence.increment,
+            min: sequence.min,
+            max: sequence.max,
+            is_cyclic: sequence.is_cyclic,
+        }
+    }
+}
 
 /// Numbers that sessions can take.
 #[derive(Default)]
@@ -47,7 +75,11 @@ impl Sequences {
     }
 
     /// Takes the next number.
-    pub(crate) fn next(&self, sequence: &Sequence, database: &Database) -> Result<i64, SqlError> {
+    pub(crate) fn next(
+        &self,
+        sequence: &SequenceRules,
+        database: &Database,
+    ) -> Result<i64, SqlError> {
         // Another session holds the lock while it writes.
         let reserved = self.0.try_lock().ok();
         let reserved = reserved.and_then(|mut state| state.next_reserved(sequence));
@@ -58,7 +90,7 @@ impl Sequences {
     }
 
     /// Takes the next number, and reserves more if necessary.
-    fn reserve(&self, sequence: &Sequence, database: &Database) -> Result<i64, SqlError> {
+    fn reserve(&self, sequence: &SequenceRules, database: &Database) -> Result<i64, SqlError> {
         let mut state = self.state();
         if let Some(next) = state.next_reserved(sequence) {
             return Ok(next);
@@ -128,7 +160,7 @@ impl Sequences {
 
 impl State {
     /// Takes the next number if it is reserved.
-    fn next_reserved(&mut self, sequence: &Sequence) -> Option<i64> {
+    fn next_reserved(&mut self, sequence: &SequenceRules) -> Option<i64> {
         let known = self.reserved.get_mut(&sequence.id)?;
         // `ALTER SEQUENCE` may have changed the increment and the limits since.
         if known.increment != sequence.increment || known.remaining == 0 {
@@ -194,7 +226,7 @@ fn update(
 
 /// Returns the state of a sequence after the next number, which is the last one then.
 pub(crate) fn next_state(
-    sequence: &Sequence,
+    sequence: &SequenceRules,
     state: Option<SequenceState>,
 ) -> Result<SequenceState, SqlError> {
     let last_value = match state {
@@ -209,7 +241,7 @@ pub(crate) fn next_state(
 }
 
 /// Returns the number after another one.
-fn next_value(sequence: &Sequence, last: i64) -> Result<i64, SqlError> {
+fn next_value(sequence: &SequenceRules, last: i64) -> Result<i64, SqlError> {
     let next = last.checked_add(sequence.increment);
     if let Some(next) = next.filter(|next| (sequence.min..=sequence.max).contains(next)) {
         return Ok(next);
@@ -230,7 +262,7 @@ fn next_value(sequence: &Sequence, last: i64) -> Result<i64, SqlError> {
 }
 
 /// Returns how many numbers follow before the limit.
-fn steps_left(sequence: &Sequence, first: i64) -> u64 {
+fn steps_left(sequence: &SequenceRules, first: i64) -> u64 {
     let limit = if sequence.increment > 0 {
         sequence.max
     } else {

@@ -9,7 +9,7 @@ use std::time::Instant;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::encode_hex;
 use pyralog_sql::catalog::{Catalog, Name, Role};
-use pyralog_sql::command::{ErasedContent, TableId};
+use pyralog_sql::command::{Command, ErasedContent, TableId};
 use pyralog_sql::definition::{add_temporary, drop_on_commit};
 use pyralog_sql::query::{EmptyStorage, Prepared as PreparedQuery, Storage, datum_bytes};
 use pyralog_sql::write::{LockState, RecordedStorage, RowLock, WriteSet, check_deferred};
@@ -27,15 +27,16 @@ use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
 use crate::commands::serialization_failure;
-use crate::context::{Client, Context, SequenceValues, lock_timeout, read_only};
+use crate::context::{Client, Context, SequenceValues, read_only};
 use crate::control::DeclaredCursor;
 use crate::copy::copy_format;
 use crate::cursor::{ClientCursor, Cursor, CursorRows, OpenQuery};
 use crate::database::{CommandIds, Database, Snapshot, now};
 use crate::large_read::Candidate;
-use crate::locks::{LockError, LockMode, LockOwner, LockScope, LockTarget};
+use crate::leader::{LeaderClient, LockRequest};
+use crate::locks::{LockMode, LockScope, LockTarget};
 use crate::monitor::{RunningStatement, excerpt};
-use crate::notifications::{ChannelCommand, Inbox};
+use crate::notifications::{ChannelCommand, Inbox, collect_notifications};
 use crate::settings::{SIGN_TREE_HEAD, SessionRole, SessionSettings};
 use crate::statement::{Bound, Statement, StatementParts};
 use crate::transaction::Transaction;
@@ -74,6 +75,9 @@ pub struct ClientSession {
     text: Arc<str>,
     /// Statement that was executed last, until its transaction commits.
     running: Option<Arc<RunningStatement>>,
+    /// Whether the rows of this member contain all transactions from before the last message of the client, and
+    /// those of the session.
+    is_caught_up: bool,
 }
 
 /// `COPY … FROM STDIN` in progress.
@@ -93,7 +97,7 @@ enum Input {
 const LOCK_BATCH_MAX: usize = 1_000;
 
 /// Returns the lock that a statement requires.
-fn lock_request((key, lock): &(Arc<[u8]>, RowLock)) -> (LockTarget, LockMode) {
+fn lock_request((key, lock): &(Arc<[u8]>, RowLock)) -> LockRequest {
     let target = match lock.state {
         LockState::Content => LockTarget::Table(Arc::clone(key)),
         _ => LockTarget::Key(Arc::clone(key)),
@@ -102,7 +106,27 @@ fn lock_request((key, lock): &(Arc<[u8]>, RowLock)) -> (LockTarget, LockMode) {
         strength: lock.strength,
         purpose: lock.purpose,
     };
-    (target, mode)
+    let wait = lock.wait;
+    LockRequest { target, mode, wait }
+}
+
+/// Reports whether a statement reads rows or the catalogue.
+fn reads_database(syntax: &Syntax) -> bool {
+    !matches!(
+        syntax.session_command(),
+        Some(
+            SessionCommand::Begin(_)
+                | SessionCommand::Commit(_)
+                | SessionCommand::Rollback(_)
+                | SessionCommand::Savepoint(_)
+                | SessionCommand::Release(_)
+                | SessionCommand::RollbackTo(_)
+                | SessionCommand::SetTransaction(_)
+                | SessionCommand::Show(_)
+                | SessionCommand::Fetch { .. }
+                | SessionCommand::Close(_)
+        )
+    )
 }
 
 /// Result of locking the rows of a statement.
@@ -159,7 +183,7 @@ impl ClientSession {
         database.clients().add(connected, interrupt.clone());
         Ok(Self {
             client: Client {
-                owner: LockOwner::new(database.next_number()),
+                leader: Arc::new(LeaderClient::new(database.clone(), interrupt.clone())),
                 database,
                 process_id: login.process_id,
                 interrupt,
@@ -178,6 +202,7 @@ impl ClientSession {
             inbox: Arc::default(),
             text: Arc::default(),
             running: None,
+            is_caught_up: false,
         })
     }
 
@@ -186,7 +211,12 @@ impl ClientSession {
         let (client, settings) = (&self.client, &self.settings);
         let temporary = &mut self.temporary;
         self.transaction.get_or_insert_with(|| {
-            Transaction::new(&client.database, client.owner, settings, temporary.take())
+            Transaction::new(
+                &client.database,
+                Arc::clone(&client.leader),
+                settings,
+                temporary.take(),
+            )
         })
     }
 
@@ -306,12 +336,7 @@ impl ClientSession {
             session: &context,
             system: &context,
         };
-        run(&environment, writes).map_err(|error| {
-            // Report the actual cause: cancel request, timeout or shutdown.
-            let cause = self.client.interrupt.check().err();
-            let cause = cause.filter(|_| error.state() == SqlState::QUERY_CANCELED);
-            cause.unwrap_or_else(|| error.into())
-        })
+        run(&environment, writes).map_err(|error| self.client.convert_error(error))
     }
 
     fn bind(
@@ -505,42 +530,23 @@ impl ClientSession {
 
     /// Locks rows and index entries, and waits for other transactions.
     async fn lock(&mut self, locks: &[(Arc<[u8]>, RowLock)]) -> Result<LockOutcome, SqlError> {
-        let owner = (self.client.owner, LockScope::Transaction);
         let timeout = self.settings.current.timeout("lock_timeout");
-        let (table, interrupt) = (self.client.database.locks(), &self.client.interrupt);
-        let mut rest = locks;
-        loop {
-            let free = rest.iter().take(LOCK_BATCH_MAX).map(lock_request);
-            let count = table.try_lock_batch(self.client.owner, free);
-            rest = &rest[count..];
-            if count == LOCK_BATCH_MAX {
-                continue;
-            }
-            let Some((request, after)) = rest.split_first() else {
-                return Ok(LockOutcome::Acquired);
-            };
-            rest = after;
-            let ((key, lock), (target, mode)) = (request, lock_request(request));
-            let locked = tokio::select! {
-                biased;
-                locked = table.lock(owner, target, mode, lock.wait) => locked,
-                error = interrupt.requested() => return Err(error),
-                error = lock_timeout(timeout) => return Err(error),
-            };
-            match locked {
-                Ok(()) => {}
-                Err(LockError::NotAvailable) if lock.wait == LockWait::Skip => {
+        let client = &self.client;
+        for batch in locks.chunks(LOCK_BATCH_MAX) {
+            let requests = batch.iter().map(lock_request).collect();
+            let refused = client
+                .leader
+                .lock(LockScope::Transaction, requests, timeout);
+            let refused = refused.await.map_err(|error| client.convert_error(error))?;
+            match refused.map(|index| batch.get(index)) {
+                None => {}
+                Some(Some((key, lock))) if lock.wait == LockWait::Skip => {
                     return Ok(LockOutcome::SkipRow(Arc::clone(key)));
                 }
-                Err(LockError::NotAvailable | LockError::TooMany) => {
-                    return Err(SqlError::new("55P03", "could not obtain lock on row"));
-                }
-                Err(LockError::Deadlock) => {
-                    let hint = "The transaction might succeed if retried.";
-                    return Err(SqlError::new("40P01", "deadlock detected").with_hint(hint));
-                }
+                Some(_) => return Err(SqlError::new("55P03", "could not obtain lock on row")),
             }
         }
+        Ok(LockOutcome::Acquired)
     }
 
     /// Compares the rows that a statement has used with the latest ones, now that they are locked.
@@ -605,7 +611,8 @@ impl ClientSession {
         let commands = std::mem::take(&mut self.channel_commands);
         if committed.is_ok() && !commands.is_empty() {
             let notifications = self.client.database.notifications();
-            notifications.run(commands, self.client.process_id, &self.inbox);
+            let is_listening = notifications.run(commands, self.client.process_id, &self.inbox);
+            self.client.leader.set_listening(is_listening).await;
         }
         let Some(transaction) = self.take_transaction(committed.is_ok()) else {
             return committed;
@@ -617,11 +624,12 @@ impl ClientSession {
             self.settings = transaction.settings.clone();
         }
         if committed.is_ok() && has_changes && self.settings.current.is_on(SIGN_TREE_HEAD) {
-            self.sign_tree_head();
+            self.sign_tree_head().await;
         }
         // Its snapshot keeps erased rows on the disk.
         drop(transaction);
-        if has_erased {
+        // A member that is behind purges the rows when it applies the erasure.
+        if has_erased && self.catch_up().await.is_ok() {
             self.client.database.purge_erased();
         }
         committed
@@ -643,8 +651,9 @@ impl ClientSession {
     }
 
     /// Signs the record log. The transaction has committed, so a failure is a warning.
-    fn sign_tree_head(&mut self) {
-        let message = match self.client.database.sign_log() {
+    async fn sign_tree_head(&mut self) {
+        let caught_up = self.client.leader.wait_for_read().await;
+        let message = match caught_up.and_then(|()| self.client.database.sign_log()) {
             Ok(Some(signed)) => {
                 let signed = encode_hex(&signed.encode());
                 self.settings.set_signed_tree_head(signed);
@@ -659,10 +668,22 @@ impl ClientSession {
 
     /// Returns whether the transaction has erased rows.
     async fn commit_changes(&mut self) -> Result<bool, SqlError> {
+        let command = self.build_command().await?;
+        let has_erasure = command.as_ref().is_some_and(Command::has_erasure);
+        self.is_caught_up &= command.is_none();
+        let (client, commands) = (&self.client, &self.channel_commands);
+        let notifications = || collect_notifications(commands, client.process_id);
+        let committed = client.leader.commit(command, notifications).await;
+        committed.map_err(|error| client.convert_error(error))?;
+        Ok(has_erasure)
+    }
+
+    /// Checks deferred constraints, and returns the changes of the transaction; `None` if it has none.
+    async fn build_command(&mut self) -> Result<Option<Command>, SqlError> {
         self.drop_on_commit()?;
         let writes = &self.begin().writes;
         if writes.is_empty() && !writes.has_deferred_checks() {
-            return Ok(false);
+            return Ok(None);
         }
         self.run_with_locks(|session, snapshot| {
             let catalog = session.catalog(snapshot);
@@ -674,7 +695,7 @@ impl ClientSession {
         })
         .await?;
         if self.begin().writes.is_empty() {
-            return Ok(false);
+            return Ok(None);
         }
         let database = self.client.database.clone();
         let latest = Arc::new(database.snapshot()?);
@@ -701,15 +722,15 @@ impl ClientSession {
         let has_erasure = writes.any(|write| write.erased != ErasedContent::Nothing);
         let role = self.settings.current.session_role().id;
         let eraser = has_erasure.then(|| base.catalog.role_name(role));
-        database
-            .commit(
+        let command = database
+            .build_command(
                 &mut self.source,
                 parts,
                 (&*base, catalog_version),
                 eraser.as_deref(),
             )
             .await?;
-        Ok(has_erasure)
+        Ok(Some(command))
     }
 
     pub(crate) fn roll_back(&mut self) {
@@ -918,6 +939,28 @@ impl ClientSession {
         error
     }
 
+    /// Waits until the rows of this member contain everything that the next statement must see.
+    async fn catch_up(&mut self) -> Result<(), SqlError> {
+        if !self.is_caught_up {
+            let caught_up = self.client.leader.wait_for_read().await;
+            caught_up.map_err(|error| self.client.convert_error(error))?;
+            self.is_caught_up = true;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::catch_up`], unless the statement takes no new snapshot.
+    async fn catch_up_for(&mut self, syntax: &Syntax) -> Result<(), SqlError> {
+        let transaction = self.transaction.as_ref();
+        let takes_snapshot = transaction.is_none_or(|transaction| {
+            !transaction.is_failed && transaction.fixed_snapshot().is_none()
+        });
+        if takes_snapshot && reads_database(syntax) {
+            self.catch_up().await?;
+        }
+        Ok(())
+    }
+
     /// Resolves names and types.
     fn prepare_client_statement(
         &mut self,
@@ -963,6 +1006,7 @@ impl ClientSession {
         statement: &Statement,
         mut parameters: Vec<Datum>,
     ) -> Result<Execution<Cursor>, SqlError> {
+        self.catch_up_for(&statement.0.syntax).await?;
         let bound = &statement.0.bound;
         if !parameters.is_empty() {
             let types = bound.statement.parameters();
@@ -996,6 +1040,7 @@ impl ClientSession {
         {
             retry_count += 1;
             self.client.interrupt.check()?;
+            self.catch_up().await?;
             let event_count = self.events.len();
             self.execute_bound(definition, Vec::new()).await?;
             // The client has the notices already.
@@ -1009,7 +1054,7 @@ impl ClientSession {
 impl Drop for ClientSession {
     fn drop(&mut self) {
         let database = &self.client.database;
-        database.locks().unlock_all(self.client.owner);
+        self.client.leader.unlock_all();
         database.clients().remove(self.client.process_id);
         database.notifications().remove(self.client.process_id);
     }
@@ -1019,6 +1064,10 @@ impl pyralog_wire::Session for ClientSession {
     type Syntax = Syntax;
     type Statement = Statement;
     type Cursor = ClientCursor;
+
+    fn on_message(&mut self) {
+        self.is_caught_up = false;
+    }
 
     fn parse(&mut self, sql: &str) -> Result<Vec<Syntax>, SqlError> {
         let start = Instant::now();
@@ -1039,7 +1088,9 @@ impl pyralog_wire::Session for ClientSession {
     ) -> Result<Prepared<Statement>, SqlError> {
         let start = Instant::now();
         self.running = None;
-        let prepared = self.prepare_client_statement(syntax, parameter_types);
+        let caught_up = self.catch_up_for(&syntax).await;
+        let prepared =
+            caught_up.and_then(|()| self.prepare_client_statement(syntax, parameter_types));
         prepared.map_err(|error| self.on_invalid_statement(error, start))
     }
 
@@ -1052,6 +1103,7 @@ impl pyralog_wire::Session for ClientSession {
         let running = self.start_statement(&statement.0);
         self.running = Some(Arc::clone(&running));
         let executed = self.execute_client_statement(statement, parameters).await;
+        self.client.leader.flush().await;
         running.add(start, &executed);
         Ok(running.attach_to(executed?))
     }
@@ -1093,6 +1145,7 @@ impl pyralog_wire::Session for ClientSession {
         let running = self.running.take();
         let start = Instant::now();
         let committed = self.auto_commit().await;
+        self.client.leader.flush().await;
         if let Some(running) = running {
             running.add(start, &committed);
         }
@@ -1115,6 +1168,7 @@ impl pyralog_wire::Session for ClientSession {
             Some(transaction) if transaction.is_block => transaction.fail(),
             _ => self.roll_back(),
         }
+        self.client.leader.flush().await;
     }
 
     fn transaction_status(&self) -> TransactionStatus {

@@ -8,7 +8,8 @@ use pyralog_sql::{IsolationLevel, Timestamp, TransactionModes};
 use pyralog_wire::SqlError;
 
 use crate::database::{Database, Snapshot, now};
-use crate::locks::{LockOwner, LockPosition};
+use crate::leader::LeaderClient;
+use crate::locks::LockPosition;
 use crate::settings::SessionSettings;
 use crate::statement::Statement;
 
@@ -23,7 +24,7 @@ const CHANGES_BYTES_MAX: usize = 4 << 30;
 )]
 pub(crate) struct Transaction {
     database: Database,
-    owner: LockOwner,
+    leader: Arc<LeaderClient>,
     /// Distinguishes the transactions of a session.
     pub(crate) number: u64,
     pub(crate) time: Timestamp,
@@ -73,7 +74,7 @@ impl Transaction {
     /// Begins a transaction. `temporary` has the temporary objects of the session.
     pub(crate) fn new(
         database: &Database,
-        owner: LockOwner,
+        leader: Arc<LeaderClient>,
         settings: &SessionSettings,
         temporary: Option<Arc<WriteSet>>,
     ) -> Self {
@@ -81,7 +82,7 @@ impl Transaction {
         let isolation = settings.current.get("default_transaction_isolation");
         let isolation = isolation.as_deref().and_then(IsolationLevel::from_name);
         Self {
-            owner,
+            leader,
             number: database.next_number(),
             time: now().0,
             is_block: false,
@@ -161,7 +162,7 @@ impl Transaction {
         let savepoint = self.savepoints.last();
         let position =
             savepoint.map_or_else(LockPosition::default, |savepoint| savepoint.point.locks);
-        self.database.locks().release_since(self.owner, position);
+        self.leader.release_since(position);
     }
 
     /// Returns a savepoint by its name; the latest one if there are several.
@@ -178,7 +179,7 @@ impl Transaction {
 
 impl Drop for Transaction {
     fn drop(&mut self) {
-        self.database.locks().end_transaction(self.owner);
+        self.leader.end_transaction();
         self.database.monitor().on_transaction_end();
     }
 }

@@ -96,8 +96,8 @@ pub trait Session {
     /// Returns the first of the ids that a statement may give to new objects, at least `least`.
     /// Sequences change outside of transactions, so a database gives no id twice, even if the
     /// transaction rolls back.
-    fn reserve_object_ids(&self, least: ObjectId) -> ObjectId {
-        least
+    fn reserve_object_ids(&self, least: ObjectId) -> Result<ObjectId, SqlError> {
+        Ok(least)
     }
 
     /// Takes the next number of a sequence.

@@ -37,6 +37,11 @@ macro_rules! sql_states {
     ($($(#[$doc:meta])* $name:ident = $code:literal;)*) => {
         impl SqlState {
             $($(#[$doc])* pub const $name: Self = Self($code);)*
+
+            /// Returns the state with this code, if one of these constants has it.
+            pub fn from_code(code: &str) -> Option<Self> {
+                [$(Self::$name),*].into_iter().find(|state| state.0 == code)
+            }
         }
     };
 }
@@ -204,6 +209,8 @@ sql_states! {
     QUERY_CANCELED = "57014";
     /// `admin_shutdown`
     ADMIN_SHUTDOWN = "57P01";
+    /// `cannot_connect_now`
+    CANNOT_CONNECT_NOW = "57P03";
     /// `io_error`
     IO_ERROR = "58030";
     /// `transaction_resolution_unknown`

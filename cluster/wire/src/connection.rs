@@ -24,7 +24,7 @@ use pgwire::messages::response::{
 };
 use pgwire::messages::startup::{BackendKeyData, ParameterStatus, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
@@ -44,6 +44,7 @@ pub(crate) struct Connection<'stream, S: Session> {
     stream: &'stream mut MessageStream,
     session: S,
     interrupt: Interrupt,
+    is_draining: watch::Receiver<bool>,
     limits: Limits,
     idle_timeout: Option<Duration>,
     /// Statements; `None` for an empty query.
@@ -58,6 +59,7 @@ impl<'stream, S: Session> Connection<'stream, S> {
         stream: &'stream mut MessageStream,
         session: S,
         interrupt: Interrupt,
+        is_draining: watch::Receiver<bool>,
         settings: &Settings,
     ) -> Self {
         let limits = settings.limits;
@@ -66,6 +68,7 @@ impl<'stream, S: Session> Connection<'stream, S> {
             stream,
             session,
             interrupt,
+            is_draining,
             limits,
             idle_timeout: settings.idle_timeout,
             statements: NamedObjects::new(
@@ -115,6 +118,7 @@ impl<'stream, S: Session> Connection<'stream, S> {
                     }
                 },
             };
+            self.session.on_message();
             match message {
                 PgWireFrontendMessage::Terminate(_) => return Ok(()),
                 PgWireFrontendMessage::Sync(_) => {
@@ -148,14 +152,16 @@ impl<'stream, S: Session> Connection<'stream, S> {
             ),
         };
         let deadline = deadline_after(timeout);
-        let signal = self.session.notification_signal();
-        let signal =
-            signal.filter(|_| self.session.transaction_status() == TransactionStatus::Idle);
+        let is_idle = self.session.transaction_status() == TransactionStatus::Idle;
+        let signal = self.session.notification_signal().filter(|_| is_idle);
         loop {
             tokio::select! {
                 biased;
                 received = self.stream.receive() => return received,
                 error = self.interrupt.shutdown() => return Err(error.into()),
+                _ = self.is_draining.wait_for(|is_draining| *is_draining), if is_idle => {
+                    return Err(Cause::Shutdown.error().into());
+                }
                 () = reach(deadline) => {
                     let (code, name) = error;
                     let message = format!("terminating connection due to {name}");

@@ -23,10 +23,12 @@ pub(crate) enum Cause {
     StatementTimeout,
     /// The server stops. This lasts.
     Shutdown,
+    /// A failover has ended the advisory locks or the subscriptions of the session. This lasts.
+    Failover,
 }
 
 impl Cause {
-    fn error(self) -> SqlError {
+    pub(crate) fn error(self) -> SqlError {
         match self {
             Self::UserRequest => SqlError::new("57014", "canceling statement due to user request"),
             Self::StatementTimeout => {
@@ -36,6 +38,11 @@ impl Cause {
                 "57P01",
                 "terminating connection due to administrator command",
             ),
+            Self::Failover => SqlError::fatal("57P01", "terminating connection due to a failover")
+                .with_detail(
+                    "The session has lost its advisory locks, or may have missed notifications.",
+                )
+                .with_hint("Connect again."),
         }
     }
 }
@@ -55,6 +62,11 @@ impl Interrupt {
     /// Ends the session, as when the server stops.
     pub fn terminate(&self) {
         self.raise(Cause::Shutdown);
+    }
+
+    /// Ends the session, because it has lost state that the leader of a cluster kept for it.
+    pub fn terminate_after_failover(&self) {
+        self.raise(Cause::Failover);
     }
 
     /// Fails if the running statement must stop. Call it between units of work of a few

@@ -9,6 +9,7 @@ use std::time::Duration;
 use pgwire::messages::PgWireBackendMessage;
 use rustix::net::sockopt;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -32,9 +33,12 @@ pub(crate) struct Server<B> {
     pub(crate) settings: Settings,
     pub(crate) registry: Arc<Registry>,
     sessions: Arc<ConnectionLimit>,
+    /// Whether sessions end as soon as they are idle.
+    is_draining: watch::Sender<bool>,
 }
 
-/// Serves clients until `stop` completes. Then it interrupts all statements, and returns when
+/// Serves clients until `stop` completes. Then it waits for open transactions, at most for
+/// [`Settings::drain_timeout`], interrupts all statements, and returns when
 /// all sessions have ended, or after [`Settings::shutdown_timeout`].
 pub async fn serve<B: Backend>(
     listener: TcpListener,
@@ -55,6 +59,7 @@ pub async fn serve<B: Backend>(
         ),
         settings,
         registry: Arc::default(),
+        is_draining: watch::Sender::new(false),
     });
     let mut tasks = JoinSet::new();
     let mut stop = std::pin::pin!(stop);
@@ -91,19 +96,23 @@ pub async fn serve<B: Backend>(
         });
     }
     drop(listener);
+    server.is_draining.send_replace(true);
+    // The remaining sessions are interrupted.
+    let _ = timeout(server.settings.drain_timeout, join_all(&mut tasks)).await;
     server.registry.shut_down();
-    let all_ended = async {
-        while let Some(result) = tasks.join_next().await {
-            log_panic(result);
-        }
-    };
-    if timeout(server.settings.shutdown_timeout, all_ended)
+    if timeout(server.settings.shutdown_timeout, join_all(&mut tasks))
         .await
         .is_err()
     {
         tracing::warn!("some sessions did not end in time");
         // Not awaited: they may be inside of a long computation.
         tasks.abort_all();
+    }
+}
+
+async fn join_all(tasks: &mut JoinSet<()>) {
+    while let Some(result) = tasks.join_next().await {
+        log_panic(result);
     }
 }
 
@@ -182,7 +191,8 @@ async fn serve_session<B: Backend>(
         .ok_or_else(|| SqlError::fatal("53300", "sorry, too many clients already"))?;
     let interrupt = registration.interrupt.clone();
     let session = server.backend.connect(login, interrupt.clone()).await?;
-    let mut connection = Connection::new(stream, session, interrupt, &server.settings);
+    let is_draining = server.is_draining.subscribe();
+    let mut connection = Connection::new(stream, session, interrupt, is_draining, &server.settings);
     connection
         .run(registration.process_id, registration.secret)
         .await

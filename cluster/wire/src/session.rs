@@ -92,6 +92,10 @@ pub trait Session: Send + 'static {
     /// Rows of an executed statement that are still to be fetched.
     type Cursor: Send + 'static;
 
+    /// Notes that a message of the client has arrived. Its statements must see all transactions that were
+    /// committed before now.
+    fn on_message(&mut self) {}
+
     /// Parses a string of statements without looking at the catalogue. A syntax error anywhere
     /// fails the whole string. Empty statements are left out.
     fn parse(&mut self, sql: &str) -> Result<Vec<Self::Syntax>, SqlError>;

@@ -27,7 +27,7 @@ async fn try_lock(
     target: u8,
     strength: LockStrength,
 ) -> Result<(), LockError> {
-    let owner = LockOwner::new(owner);
+    let owner = LockOwner::of_session(0, owner);
     table
         .lock((owner, TRANSACTION), row(target), strength, LockWait::Fail)
         .await
@@ -36,7 +36,7 @@ async fn try_lock(
 #[tokio::test]
 async fn session_takes_advisory_locks_several_times() {
     let table = LockTable::default();
-    let (owner, number) = (LockOwner::new(1), (false, 7));
+    let (owner, number) = (LockOwner::of_session(0, 1), (false, 7));
     let target = LockTarget::Advisory(number);
     for scope in [LockScope::Session, LockScope::Session, TRANSACTION] {
         let locked = table.lock(
@@ -50,7 +50,7 @@ async fn session_takes_advisory_locks_several_times() {
     let exclusive = LockStrength::Update;
     assert!(table.unlock(owner, number, exclusive) && table.unlock(owner, number, exclusive));
     assert!(!table.unlock(owner, number, exclusive));
-    let other = (LockOwner::new(2), TRANSACTION);
+    let other = (LockOwner::of_session(0, 2), TRANSACTION);
     let refused = table.lock(other, target.clone(), LockStrength::Update, LockWait::Fail);
     assert_eq!(refused.await, Err(LockError::NotAvailable));
     table.end_transaction(owner);
@@ -73,8 +73,8 @@ async fn strengths_conflict_as_in_postgresql() {
             try_lock(&table, 1, 0, *held).await.unwrap();
             let second = try_lock(&table, 2, 0, *requested).await;
             assert_eq!(second.is_err(), conflicts, "{held:?}, {requested:?}");
-            table.end_transaction(LockOwner::new(1));
-            table.end_transaction(LockOwner::new(2));
+            table.end_transaction(LockOwner::of_session(0, 1));
+            table.end_transaction(LockOwner::of_session(0, 2));
             assert!(table.locks().targets.is_empty());
         }
     }
@@ -83,9 +83,9 @@ async fn strengths_conflict_as_in_postgresql() {
 #[tokio::test]
 async fn transaction_returns_to_earlier_locks() {
     let table = LockTable::default();
-    let owner = LockOwner::new(1);
+    let owner = LockOwner::of_session(0, 1);
     try_lock(&table, 1, 0, LockStrength::Share).await.unwrap();
-    let position = table.position(owner);
+    let position = table.held(owner).0;
     for target in [0, 1, 0] {
         let locked = try_lock(&table, 1, target, LockStrength::Update);
         locked.await.unwrap();
@@ -96,7 +96,7 @@ async fn transaction_returns_to_earlier_locks() {
     try_lock(&table, 2, 1, LockStrength::Update).await.unwrap();
     assert!(try_lock(&table, 2, 0, LockStrength::Update).await.is_err());
     table.end_transaction(owner);
-    table.end_transaction(LockOwner::new(2));
+    table.end_transaction(LockOwner::of_session(0, 2));
     let locks = table.locks();
     assert!(locks.targets.is_empty() && locks.held.is_empty());
 }
@@ -109,14 +109,14 @@ async fn key_checks_wait_for_changes_only() {
         purpose,
     };
     let lock = |owner, purpose| {
-        let owner = (LockOwner::new(owner), TRANSACTION);
+        let owner = (LockOwner::of_session(0, owner), TRANSACTION);
         table.lock(owner, row(0), mode(purpose), LockWait::Fail)
     };
     lock(1, LockPurpose::Protect).await.unwrap();
     lock(2, LockPurpose::Await).await.unwrap();
     lock(1, LockPurpose::Change).await.unwrap();
     assert!(lock(2, LockPurpose::Await).await.is_err());
-    table.end_transaction(LockOwner::new(1));
+    table.end_transaction(LockOwner::of_session(0, 1));
     assert!(table.locks().targets.is_empty());
 }
 
@@ -132,7 +132,7 @@ async fn requests_are_granted_in_order() {
     ] {
         let (table, sender) = (Arc::clone(&table), sender.clone());
         tokio::spawn(async move {
-            let owner_id = LockOwner::new(owner);
+            let owner_id = LockOwner::of_session(0, owner);
             let locked = table
                 .lock((owner_id, TRANSACTION), row(0), strength, LockWait::Wait)
                 .await;
@@ -142,7 +142,7 @@ async fn requests_are_granted_in_order() {
         });
         yield_now().await;
     }
-    table.end_transaction(LockOwner::new(0));
+    table.end_transaction(LockOwner::of_session(0, 0));
     for expected in 1..=3 {
         assert_eq!(order.recv().await, Some(expected));
     }
@@ -155,7 +155,7 @@ async fn only_requests_for_rows_overtake_waiting_ones() {
     let tables = LockTarget::Table(Arc::new([0]));
     for (target, is_overtaking) in [(row(0), true), (tables, false)] {
         let lock = |owner, strength, wait| {
-            let owner = (LockOwner::new(owner), TRANSACTION);
+            let owner = (LockOwner::of_session(0, owner), TRANSACTION);
             table.lock(owner, target.clone(), strength, wait)
         };
         let shared = LockStrength::KeyShare;
@@ -167,10 +167,10 @@ async fn only_requests_for_rows_overtake_waiting_ones() {
         assert_eq!(table.waiting_count(), 1);
         let third = lock(3, shared, LockWait::Fail).await;
         assert_eq!(third.is_ok(), is_overtaking);
-        table.end_transaction(LockOwner::new(1));
-        table.end_transaction(LockOwner::new(3));
+        table.end_transaction(LockOwner::of_session(0, 1));
+        table.end_transaction(LockOwner::of_session(0, 3));
         waiting.await.unwrap();
-        table.end_transaction(LockOwner::new(2));
+        table.end_transaction(LockOwner::of_session(0, 2));
     }
 }
 
@@ -179,7 +179,7 @@ async fn abandoned_request_does_not_block_others() {
     let table = LockTable::default();
     try_lock(&table, 0, 0, LockStrength::Share).await.unwrap();
     let request = table.lock(
-        (LockOwner::new(1), TRANSACTION),
+        (LockOwner::of_session(0, 1), TRANSACTION),
         row(0),
         LockStrength::Update,
         LockWait::Wait,
@@ -200,7 +200,7 @@ async fn random_transactions_exclude_each_other_and_all_end() {
             let mut rng = ChaCha8Rng::seed_from_u64(session);
             let mut deadlocks = 0;
             for transaction in 0..200 {
-                let owner = LockOwner::new(transaction * 16 + session);
+                let owner = LockOwner::of_session(0, transaction * 16 + session);
                 for _ in 0..=rng.next_u32() % 5 {
                     let strength = ALL[rng.next_u32() as usize % 4];
                     let target = row((rng.next_u32() % 8) as u8);

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::ops::Deref;
 
+use borsh::{BorshDeserialize, BorshSerialize};
+
 use crate::character::Text;
 
 /// Maximum length of a name, as in PostgreSQL.
@@ -18,7 +20,9 @@ pub struct Name(Text);
 pub struct NameError;
 
 /// Id of an object of the catalogue: PostgreSQL's OID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize,
+)]
 pub struct ObjectId(u32);
 
 impl Name {

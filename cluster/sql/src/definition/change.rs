@@ -104,17 +104,17 @@ impl<'a> Change<'a> {
     }
 
     /// Takes an id for a new object.
-    pub(super) fn allocate_id(&mut self) -> ObjectId {
+    pub(super) fn allocate_id(&mut self) -> Result<ObjectId, SqlError> {
         if !self.has_new_ids {
             self.has_new_ids = true;
             let next = self.catalog.next_id();
             self.catalog.replace_next_id(if self.is_temporary {
                 self.writes.next_temporary_id()
             } else {
-                self.base.session.reserve_object_ids(next)
+                self.base.session.reserve_object_ids(next)?
             });
         }
-        self.catalog.allocate_id()
+        Ok(self.catalog.allocate_id())
     }
 
     /// Returns the schema for temporary objects. New objects are temporary from now on.

@@ -67,7 +67,7 @@ impl Change<'_> {
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
             }
         }
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let (name, kind) = match &syntax.rule {
             ConstraintRule::PrimaryKey(columns) => {
                 let columns = key_columns(table, columns, "primary key")?;
@@ -87,7 +87,7 @@ impl Change<'_> {
                     has_distinct_nulls: *has_distinct_nulls,
                 };
                 let name = new.name.clone();
-                let index = self.push_index(table, new, plain_columns(&columns), None);
+                let index = self.push_index(table, new, plain_columns(&columns), None)?;
                 (name, ConstraintKind::Unique { columns, index })
             }
             ConstraintRule::UsingIndex { index, is_primary } => {
@@ -198,7 +198,7 @@ impl Change<'_> {
                 is_unique: true,
                 has_distinct_nulls: true,
             };
-            Some(self.push_index(table, new, plain_columns(&columns), None))
+            Some(self.push_index(table, new, plain_columns(&columns), None)?)
         } else {
             table.key = RowKey::Columns(columns.clone());
             None
@@ -213,8 +213,8 @@ impl Change<'_> {
         new: NewIndex,
         columns: Vec<IndexColumn>,
         predicate: Option<String>,
-    ) -> ObjectId {
-        let id = self.allocate_id();
+    ) -> Result<ObjectId, SqlError> {
+        let id = self.allocate_id()?;
         table.indexes.push(Index {
             id,
             name: new.name,
@@ -225,7 +225,7 @@ impl Change<'_> {
             has_distinct_nulls: new.has_distinct_nulls,
             predicate,
         });
-        id
+        Ok(id)
     }
 
     fn foreign_key(
@@ -398,7 +398,7 @@ impl Change<'_> {
             is_unique: syntax.is_unique,
             has_distinct_nulls: syntax.has_distinct_nulls,
         };
-        Ok(self.push_index(table, new, columns, predicate))
+        self.push_index(table, new, columns, predicate)
     }
 }
 

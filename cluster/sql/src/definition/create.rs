@@ -60,7 +60,7 @@ impl Change<'_> {
             self.notice(format!("schema \"{name}\" already exists, skipping"));
             return Ok(());
         }
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let name = name.clone();
         self.put_schema(SqlSchema { id, name })?;
         self.set_first_owner(id, owner)
@@ -71,7 +71,7 @@ impl Change<'_> {
         if self.relation_exists(schema, &syntax.name.name, syntax.is_optional)? {
             return Ok(());
         }
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let mut table = Table::new(id, schema, syntax.name.name.clone());
         let (mut generated, mut constraints, mut likes) = (Vec::new(), Vec::new(), Vec::new());
         for item in &syntax.items {
@@ -256,7 +256,7 @@ impl Change<'_> {
         }
         let names = index_column_names(&values.iter().collect::<Vec<_>>());
         let names: Vec<_> = names.iter().map(String::as_str).collect();
-        copy.id = self.allocate_id();
+        copy.id = self.allocate_id()?;
         copy.number = copy.id.get();
         copy.name =
             super::name::relation_name(&self.catalog, table.schema, &table.name, &names, "idx");
@@ -273,7 +273,7 @@ impl Change<'_> {
         if self.relation_exists(schema, &syntax.name.name, syntax.is_optional)? {
             return Ok(None);
         }
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let limits = self.limits.clone();
         let (environment, writes) = self.parts();
         let prepared = prepare_query(&syntax.query, &[], &environment)?;
@@ -432,7 +432,7 @@ impl Change<'_> {
         }
         let id = match &existing {
             Some(view) => view.id,
-            None => self.allocate_id(),
+            None => self.allocate_id()?,
         };
         let view = View {
             id,
@@ -465,8 +465,8 @@ impl Change<'_> {
         let definition = EnumType::new(name.name.as_text().clone(), labels)
             .map_err(|error| label_error(&error))?;
         let user_type = UserType {
-            id: self.allocate_id(),
-            array_id: self.allocate_id(),
+            id: self.allocate_id()?,
+            array_id: self.allocate_id()?,
             schema,
             name: name.name.clone(),
             definition: Arc::new(definition),

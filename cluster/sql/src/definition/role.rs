@@ -161,7 +161,7 @@ impl Change<'_> {
             }
         }
         self.check_name(name)?;
-        role.id = self.allocate_id();
+        role.id = self.allocate_id()?;
         let id = role.id;
         self.put_role(role)?;
         self.add_members(id, options)

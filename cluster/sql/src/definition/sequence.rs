@@ -156,7 +156,7 @@ impl Change<'_> {
         if self.relation_exists(schema, &name.name, is_optional)? {
             return Ok(());
         }
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let data_type = self.sequence_type(options)?;
         let mut sequence = Sequence::new(id, schema, name.name.clone(), data_type);
         sequence.apply(options, true)?;
@@ -173,7 +173,7 @@ impl Change<'_> {
         options: &SequenceOptions,
         owner: (ObjectId, ColumnPosition),
     ) -> Result<ObjectId, SqlError> {
-        let id = self.allocate_id();
+        let id = self.allocate_id()?;
         let mut sequence = Sequence::new(id, schema, name, data_type);
         sequence.apply(options, true)?;
         sequence.owner = Some(owner);

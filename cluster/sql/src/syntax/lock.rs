@@ -3,6 +3,7 @@
 //! They are taken out of the tokens before the query is parsed, because `sqlparser` knows only some
 //! of them. In subqueries they are reduced to what it knows.
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::parser::{Parser, parse_with};
@@ -10,7 +11,7 @@ use crate::catalog::Name;
 use crate::sql_error::SqlError;
 
 /// Strength of a row lock, from the weakest to the strongest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
 pub enum LockStrength {
     /// `FOR KEY SHARE`: the key must not change, as for a referenced row.
     KeyShare,
@@ -23,7 +24,9 @@ pub enum LockStrength {
 }
 
 /// Behaviour if another transaction has locked a row.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize,
+)]
 pub enum LockWait {
     /// Wait for it.
     #[default]

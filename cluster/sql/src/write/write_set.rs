@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Hash, LeafIndex};
 use pyralog_records::{Schema, SchemaHash};
@@ -141,7 +142,7 @@ pub struct RowLock {
 }
 
 /// Purpose of a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
 pub enum LockPurpose {
     /// Wait until no other transaction changes the row, because its key prevents a new row. The
     /// transaction needs no lock for longer.

@@ -1,0 +1,43 @@
+//! Messages between gateways and the leader.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_raft::Channel;
+use pyralog_session::{Epoch, PeerNotification, Request, Response};
+
+/// Message of a gateway.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Message {
+    /// Ends the last epoch of the member, and begins a new one.
+    Register,
+    /// Ends an epoch, because the member stops.
+    Unregister(Epoch),
+    /// Extends an epoch, and waits briefly for notifications.
+    KeepAlive(Epoch),
+    ReadIndex(Epoch),
+    Session(Epoch, Request),
+}
+
+impl Message {
+    pub(crate) fn channel(&self) -> Channel {
+        match self {
+            Self::Register | Self::Unregister(_) | Self::KeepAlive(_) => Channel::KeepAlive,
+            Self::Session(_, request) if request.is_commit() => Channel::Commands,
+            Self::ReadIndex(_) | Self::Session(..) => Channel::Requests,
+        }
+    }
+}
+
+/// Reply of the leader.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Reply {
+    Registered(Epoch),
+    Notifications(Vec<PeerNotification>),
+    ReadIndex(u64),
+    Session {
+        response: Response,
+        /// Commit index after the request.
+        index: u64,
+    },
+    /// The epoch has ended, or the member does not lead the cluster.
+    Ended,
+}

@@ -50,9 +50,9 @@ Examples:
     Remove(RemoveMember),
     /// Stop a member for maintenance, after its open transactions
     #[command(after_help = "\
-The member refuses new clients, closes each session once it is idle, transfers
-the leadership, and exits. Fails if the cluster would lose its quorum, so it is
-safe to drain and restart one member after the other.
+The member refuses new clients, ends each session once it is idle or after five
+seconds, transfers the leadership, and exits with 0. Fails if the cluster would
+lose its quorum, so it is safe to drain and restart one member after the other.
 
 Examples:
   pyralog cluster drain ./cluster/member-1 3")]

@@ -25,6 +25,9 @@ Examples:
     --password-file postgres.password --tls-cert server.crt --tls-key server.key
   psql 'host=db.example.org port=25432 user=postgres dbname=pyralog sslmode=require'
 
+With a directory from `pyralog cluster create` or `add`, the server is a member
+of that cluster.
+
 With --genesis, rows can be proved: the server anchors the database on that
 network, through the node that --node selects.
 
@@ -63,12 +66,12 @@ server has the database open.")]
 
 #[derive(Debug, Args)]
 pub(crate) struct ServeDatabase {
-    /// Directory of the database
+    /// Directory of the database, or of a member of a cluster
     pub(crate) dir: PathBuf,
     /// Address for clients [default: 127.0.0.1:25432; for the member of a cluster, its own]
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) listen: Option<SocketAddr>,
-    /// Address at which the member of a cluster listens for the others, if they connect to a different one
+    /// Listen address for other members of the cluster [default: the address in its settings]
     #[arg(long, value_name = "IP:PORT")]
     pub(crate) peer_listen: Option<SocketAddr>,
     /// Authentication of clients

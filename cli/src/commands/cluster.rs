@@ -31,6 +31,11 @@ struct AddedView {
 }
 
 #[derive(Serialize)]
+struct DrainedView {
+    member: u16,
+}
+
+#[derive(Serialize)]
 struct StatusView {
     has_leader: bool,
     /// Number of members that may fail before the cluster stops.
@@ -46,6 +51,7 @@ struct MemberView {
     responds: bool,
     is_leader: bool,
     is_voter: bool,
+    is_draining: bool,
     /// Number of log entries that the member lacks; `None` if it does not respond.
     replication_lag: Option<u64>,
 }
@@ -121,8 +127,11 @@ fn remove(args: &RemoveMember, console: &Console) -> Result<(), CliError> {
 fn drain(args: &DrainMember, console: &Console) -> Result<(), CliError> {
     let (client, runtime) = connect(&args.dir)?;
     runtime.block_on(client.drain(args.number))?;
-    console.info(format_args!("member {} has stopped", args.number));
-    Ok(())
+    let member = args.number;
+    Ok(console.print(
+        &format!("member {member} has stopped\n"),
+        &DrainedView { member },
+    )?)
 }
 
 impl StatusView {
@@ -136,12 +145,15 @@ impl StatusView {
             responds: known.status.is_some(),
             is_leader: (known.status.as_ref()).is_some_and(|status| status.is_leader),
             is_voter: known.is_voter,
+            is_draining: (known.status.as_ref()).is_some_and(|status| status.is_draining),
             replication_lag: (known.status.as_ref()).map(|status| last - status.applied),
         });
         let members: Vec<MemberView> = members.collect();
         let voters = members.iter().filter(|member| member.is_voter);
         let quorum = voters.clone().count() / 2 + 1;
-        let responding = voters.filter(|member| member.responds).count();
+        let responding = voters
+            .filter(|member| member.responds && !member.is_draining)
+            .count();
         Self {
             has_leader: members.iter().any(|member| member.is_leader),
             tolerated_failures: responding.saturating_sub(quorum),
@@ -158,6 +170,7 @@ impl StatusView {
         let mut text = format!("member  {:width$}  state\n", "clients");
         for member in &self.members {
             let state = match (member.replication_lag, member.is_voter) {
+                _ if member.is_draining => "draining".to_owned(),
                 _ if member.is_leader => "leader".to_owned(),
                 (None, true) => "unreachable".to_owned(),
                 (None, false) => "learner, unreachable".to_owned(),

@@ -41,6 +41,9 @@ const ANCHOR_INTERVAL: Duration = Duration::from_mins(1);
 pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), CliError> {
     let console = context.console;
     let member = MemberDir::find(&args.dir)?;
+    if args.peer_listen.is_some() && member.is_none() {
+        return Err(CliError::NoMember(args.dir.clone()));
+    }
     let address = listen_address(args, member.as_ref())?;
     let options = ServerOptions::new(args, address, context)?;
     let runtime = runtime::Builder::new_multi_thread().enable_all().build();

@@ -112,6 +112,15 @@ impl Cluster {
         self.members[member] = Some(child);
     }
 
+    /// Waits until no file of a member contains a word.
+    pub(crate) fn wait_until_purged(&self, member: usize, word: &str) {
+        let start = Instant::now();
+        while contains(&self.shell.path(&Self::dir(member)), word) {
+            assert!(start.elapsed() < TIMEOUT, "member {member}");
+            thread::sleep(Duration::from_millis(100));
+        }
+    }
+
     pub(crate) fn proxies(&self) -> &Proxies {
         &self.network.as_ref().unwrap().proxies
     }
@@ -414,7 +423,7 @@ fn member_does_not_start_from_a_copy_of_its_unused_directory() {
     let mut cluster = Cluster::start(3);
     cluster.sql(2, "SELECT 1");
     let start = Instant::now();
-    while !cluster.shell.path("all/member-1/started-3").exists() {
+    while !cluster.shell.path("all/member-1/bootstrapped-3").exists() {
         assert!(start.elapsed() < TIMEOUT);
         thread::sleep(Duration::from_millis(10));
     }
@@ -455,13 +464,6 @@ fn erased_rows_leave_the_files_of_all_members() {
     );
     let leader = cluster.leader();
     let [other, away] = [1, 2].map(|distance| (leader + distance) % 3);
-    let wait_until_purged = |cluster: &Cluster, member| {
-        let start = Instant::now();
-        while contains(&cluster.shell.path(&Cluster::dir(member)), WORD) {
-            assert!(start.elapsed() < TIMEOUT, "member {member}");
-            thread::sleep(Duration::from_millis(100));
-        }
-    };
     // A commit does not wait for the slowest member.
     let start = Instant::now();
     while !contains(&cluster.shell.path(&Cluster::dir(away)), WORD) {
@@ -469,11 +471,11 @@ fn erased_rows_leave_the_files_of_all_members() {
     }
     cluster.kill(away);
     cluster.sql(other, "ERASE name FROM t WHERE id = 1");
-    wait_until_purged(&cluster, leader);
-    wait_until_purged(&cluster, other);
+    cluster.wait_until_purged(leader, WORD);
+    cluster.wait_until_purged(other, WORD);
 
     cluster.start_member(away);
-    wait_until_purged(&cluster, away);
+    cluster.wait_until_purged(away, WORD);
     cluster.kill(leader);
     let rows = cluster.sql(away, "SELECT * FROM t ORDER BY id");
     assert_eq!(rows, "id,name\n1,\n2,bob\n");

@@ -1,8 +1,10 @@
 //! Sessions on different members of a cluster: they behave like those of one server, and survive a failover.
 
+use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::time::Instant;
 
+use futures::future::join_all;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -100,6 +102,10 @@ async fn open_all(cluster: &Cluster, members: [usize; 3]) -> [Session; 3] {
 async fn members_share_rows_definitions_sequences_and_notifications() {
     let (cluster, members) = start();
     let mut sessions = open_all(&cluster, members).await;
+    let mut process_ids = BTreeSet::new();
+    for session in &sessions {
+        assert!(process_ids.insert(session.run("SELECT pg_backend_pid()").await));
+    }
     sessions[1].run("CREATE SEQUENCE numbers").await;
     let read = "SELECT n FROM t WHERE id = 1";
     let prepared = sessions[2].client.prepare(read).await.unwrap();
@@ -223,13 +229,19 @@ async fn sessions_survive_the_leader() {
     assert_eq!(reader.run("COMMIT; SELECT sum(n) FROM t").await, "42");
     for session in [&writer, &locker] {
         let error = session.try_run("COMMIT").await.unwrap_err();
-        assert_eq!(error, "40001: could not serialize access due to a failover");
+        assert_eq!(
+            error,
+            "40001: could not serialize access due to a lost connection to the leader"
+        );
         assert_eq!(session.run("SELECT sum(n) FROM t").await, "42");
         session.run("UPDATE t SET n = n WHERE id = 2").await;
     }
     for session in [&mut holder, &mut listener] {
         let error = session.next_event().await;
-        assert_eq!(error, "57P01: terminating connection due to a failover");
+        assert_eq!(
+            error,
+            "57P01: terminating connection due to a lost connection to the leader"
+        );
     }
 }
 
@@ -284,5 +296,50 @@ async fn drained_leader_fails_no_transaction() {
     assert_eq!(sum, (1_000_000 + one + two).to_string());
 
     let refused = drained.await.unwrap().drain(members[1]).unwrap_err();
-    assert!(refused.contains("needs 2 other voters"), "{refused}");
+    assert!(refused.contains("would lose its quorum"), "{refused}");
+}
+
+#[tokio::test]
+async fn readers_of_a_sequence_do_not_block_the_leader() {
+    let (cluster, [_, follower, _]) = start();
+    cluster.sql(follower, "CREATE SEQUENCE s");
+    // More readers than the leader has threads.
+    let reader_count = 2 * std::thread::available_parallelism().unwrap().get();
+    let readers = std::iter::repeat_n("SELECT last_value FROM s", reader_count.min(100));
+    let sessions = readers.chain(["SELECT setval('s', 5)"]).map(async |sql| {
+        let session = Session::open(&cluster, follower).await;
+        for _ in 0..100 {
+            session.run(sql).await;
+        }
+    });
+    join_all(sessions).await;
+}
+
+#[tokio::test]
+async fn member_with_an_open_transaction_installs_a_snapshot() {
+    let (cluster, [leader, behind, _]) = start();
+    let mut open = Session::open(&cluster, behind).await;
+    open.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t")
+        .await;
+    cluster.proxies().isolate(behind);
+    // The leader then deletes its log, which has the erased row.
+    let word = "Hq4Zn8Wc1PkTr6Xb";
+    let other = Session::open(&cluster, leader).await;
+    other
+        .run(&format!(
+            "CREATE TABLE secret AS SELECT '{word}'::text AS word"
+        ))
+        .await;
+    // More entries than the leader sends without a response, because the proxy delivers those later.
+    for _ in 0..50 {
+        other.run("UPDATE t SET n = n + 1").await;
+    }
+    other.run("ERASE FROM secret WHERE true").await;
+    cluster.wait_until_purged(leader, word);
+    cluster.proxies().heal();
+    assert!(open.next_event().await.starts_with("57P01"));
+    assert_eq!(
+        cluster.sql(behind, "SELECT count(*) FROM secret"),
+        "count\n0\n"
+    );
 }

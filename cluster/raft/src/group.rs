@@ -205,8 +205,8 @@ impl<Rt: AsyncRuntime> Group<Rt> {
         Ok(memory.expect("the semaphore is never closed"))
     }
 
-    /// Returns the read index of a leader that holds a lease and has committed an entry in its term: no
-    /// member has applied a later entry.
+    /// Returns the commit index. It is a valid read index on a leader that holds a lease and has committed an
+    /// entry in its term: no member has applied a later entry.
     pub fn commit_index(&self) -> u64 {
         self.progress.commit_index()
     }

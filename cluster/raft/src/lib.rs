@@ -65,5 +65,5 @@ pub use state_machine::{
     Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine,
 };
 pub use tcp::TcpNetwork;
-pub use transport::{Channel, Peer};
+pub use transport::{ConnectionClass, Peer};
 pub use types::{ADDRESS_BYTES_MAX, COMMAND_BYTES_MAX, GroupId, Member, MemberId};

@@ -30,7 +30,7 @@ use pyralog_primitives::{PublicKey, SecretKey};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::message::{Message, Response};
-use crate::transport::{CallError, Channel, Class, Peer, Transport};
+use crate::transport::{CallError, Class, ConnectionClass, Peer, Transport};
 use crate::types::{Member, MemberId};
 use connection::Call;
 use tls::Tls;
@@ -102,11 +102,11 @@ impl TcpNetwork {
     pub async fn forward(
         &self,
         peer: Peer,
-        channel: Channel,
+        class: ConnectionClass,
         request: Vec<u8>,
     ) -> io::Result<Vec<u8>> {
         let request = codec::Bytes::new(request).map_err(io::Error::other)?;
-        self.call_handler(peer, Class::Forwarded(channel), Message::Forwarded(request))
+        self.call_handler(peer, Class::Forwarded(class), Message::Forwarded(request))
             .await
     }
 

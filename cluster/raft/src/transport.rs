@@ -24,17 +24,19 @@ pub(crate) enum Class {
     Log,
     Snapshot,
     /// Requests that the layer above forwards.
-    Forwarded(Channel),
+    Forwarded(ConnectionClass),
 }
 
-/// Connection for forwarded requests. Each has its own limits, so that requests that wait on one channel do
+/// Connection for forwarded requests. Each has its own limits, so that requests that wait on one of them do
 /// not block those on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Channel {
+pub enum ConnectionClass {
     /// Keep-alive messages.
     KeepAlive,
-    /// Short requests, which may wait long for their response.
+    /// Short requests.
     Requests,
+    /// Requests for locks, which may wait long for their response.
+    Locks,
     /// Commands, which may be long.
     Commands,
 }

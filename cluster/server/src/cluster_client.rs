@@ -16,7 +16,7 @@ use crate::membership::{MemberEntry, MemberStatus, NewMember, Request, Response,
 const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time that a drained member has to stop. Too low: the command fails although it stops. Too high: the user learns
 /// late that it hangs.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -154,18 +154,22 @@ impl ClusterClient {
         let mut members = self.status().await.into_iter();
         let known = members.find(|known| known.member.number == number);
         let member = known
-            .ok_or_else(|| rejected(format!("there is no member {number}")))?
+            .ok_or_else(|| {
+                rejected(format!(
+                    "there is no member {number}; pyralog cluster status lists them"
+                ))
+            })?
             .member;
         let response = request_from(&self.network, member.to_peer()?, &Request::Drain).await;
-        let silent = |error| rejected(format!("member {number} does not respond: {error}"));
+        let silent = |error| rejected(format!("{error}; it may be stopped already"));
         if let Response::Failed(cause) = response.map_err(silent)? {
             return Err(rejected(cause));
         }
         let start = Instant::now();
         while self.request_status(&member).await.is_some() {
-            if start.elapsed() > DRAIN_TIMEOUT {
+            if start.elapsed() > SHUTDOWN_TIMEOUT {
                 return Err(rejected(format!(
-                    "member {number} still runs after {DRAIN_TIMEOUT:?}; read its log"
+                    "member {number} still runs after {SHUTDOWN_TIMEOUT:?}; read its log"
                 )));
             }
             sleep(RETRY_INTERVAL / 10).await;

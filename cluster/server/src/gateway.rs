@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::{info, warn};
 
-use crate::leader::{CurrentLeader, EPOCH_TIMEOUT};
+use crate::leader::{EPOCH_TIMEOUT, LocalLeader};
 use crate::membership::member_id;
 use crate::message::{Message, Reply};
 
@@ -41,7 +41,7 @@ pub(crate) struct MemberGateway {
     number: u16,
     group: Group,
     network: TcpNetwork,
-    local: CurrentLeader,
+    local: LocalLeader,
     state: watch::Sender<State>,
 }
 
@@ -64,12 +64,7 @@ impl State {
 }
 
 impl MemberGateway {
-    pub(crate) fn new(
-        number: u16,
-        group: Group,
-        network: TcpNetwork,
-        local: CurrentLeader,
-    ) -> Self {
+    pub(crate) fn new(number: u16, group: Group, network: TcpNetwork, local: LocalLeader) -> Self {
         Self {
             number,
             group,
@@ -82,8 +77,6 @@ impl MemberGateway {
     /// Registers with each new leader, until the gateway is closed.
     pub(crate) async fn run(self: Arc<Self>, database: Database) {
         let follow = async {
-            // Start of the time without a leader, until it is logged.
-            let mut lost_at = Some(Instant::now());
             loop {
                 if let Some((term, leader)) = self.find_leader() {
                     let replaced = async {
@@ -99,22 +92,35 @@ impl MemberGateway {
                         () = replaced => {}
                     }
                 }
-                if self.set_state(State::Unregistered).is_some() {
-                    lost_at = Some(Instant::now());
-                }
-                if lost_at
-                    .take_if(|at| at.elapsed() > LEADER_TIMEOUT)
-                    .is_some()
-                {
-                    warn!(member = self.number, "no leader: the cluster has no quorum");
-                }
+                self.set_state(State::Unregistered);
                 sleep(POLL_INTERVAL).await;
             }
         };
         let mut state = self.state.subscribe();
         tokio::select! {
             () = follow => {}
+            () = self.log_outages() => {}
             _ = state.wait_for(|state| matches!(state, State::Closed)) => {}
+        }
+    }
+
+    /// Logs each time that this member has no leader for long, until the future is dropped.
+    async fn log_outages(&self) {
+        let mut state = self.state.subscribe();
+        let is_registered = |state: &State| matches!(state, State::Registered(..));
+        // The waits cannot fail: `self` has the sender.
+        loop {
+            let _ = state.wait_for(|state| !is_registered(state)).await;
+            if timeout(LEADER_TIMEOUT, state.wait_for(is_registered))
+                .await
+                .is_err()
+            {
+                warn!(
+                    member = self.number,
+                    "no leader for {LEADER_TIMEOUT:?}: the cluster has no quorum, or this member is partitioned"
+                );
+                let _ = state.wait_for(is_registered).await;
+            }
         }
     }
 
@@ -135,7 +141,7 @@ impl MemberGateway {
         };
         self.set_state(State::Registered(epoch, Arc::clone(&leader)));
         if leader.id != member_id(self.number) {
-            info!(member = self.number, leader = %leader.id, "follows the leader");
+            info!(member = self.number, leader = %leader.id, "registered with the leader");
         }
         loop {
             let sent_at = Instant::now();
@@ -188,13 +194,13 @@ impl MemberGateway {
         if leader.id == member_id(self.number) {
             return Ok(self.local.on_message(self.number, message).await);
         }
-        let channel = message.channel();
-        let encoded = borsh::to_vec(&message).map_err(|_| CallError::TooLong)?;
+        let class = message.class();
+        let encoded = borsh::to_vec(&message).map_err(|_| CallError::TooLarge)?;
         drop(message);
         if encoded.len() > FORWARDED_BYTES_MAX {
-            return Err(CallError::TooLong);
+            return Err(CallError::TooLarge);
         }
-        let reply = self.network.forward(leader.clone(), channel, encoded).await;
+        let reply = self.network.forward(leader.clone(), class, encoded).await;
         let reply = reply.and_then(|reply| borsh::from_slice(&reply));
         reply.map_err(|_| CallError::EpochEnded)
     }

@@ -3,8 +3,8 @@
 //! Invariants:
 //! - a member has one epoch at a time;
 //! - the locks of an epoch are released only after its last commit has completed;
-//! - an epoch begins after an entry that was proposed later than all commands of the member's earlier epochs is
-//!   applied. So the member can look up which of these commands were committed.
+//! - each registration applies a no-op entry as a barrier. So every earlier command of the member is then applied
+//!   or never will be, and the member can look up which.
 //!
 //! Failure model: a gateway that crashes or is cut off sends no keep-alive messages, and its epoch expires.
 
@@ -18,7 +18,9 @@ use futures::future::BoxFuture;
 use pyralog_pyramid::CommandLog as _;
 use pyralog_raft::{Group, MemberId, RequestHandler, SERVICE_BYTES_MAX};
 use pyralog_session::{Database, Epoch, LeaderService, PeerNotification, Request};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, RwLock, watch};
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
@@ -35,7 +37,10 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
 const QUEUE_LENGTH_MAX: usize = 10_000;
 /// Time that a leader that stops waits for the transactions of other members. Too low: they fail. Too high: a long
 /// one delays all new ones.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
+const LOCK_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// Length from which a request is handled on a thread of its own. Too low: more hand-overs. Too high: heartbeats wait
+/// while it is decoded and hashed.
+const LARGE_REQUEST_BYTES: usize = 256 << 10;
 /// Interval at which the leader polls full queues, and locks while it drains.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -106,12 +111,13 @@ impl Leader {
         if *gateway.has_ended.borrow() {
             return None;
         }
+        // So no epoch is extended, and nothing is read, after the election of another leader.
+        if !gateway.until_ended(self.log.wait_for_lease()).await? {
+            return None;
+        }
         match message {
             Message::KeepAlive(_) => gateway.until_ended(gateway.keep_alive()).await,
-            Message::ReadIndex(_) => {
-                let has_lease = gateway.until_ended(self.log.wait_for_lease()).await?;
-                has_lease.then(|| Reply::ReadIndex(self.group.commit_index()))
-            }
+            Message::ReadIndex(_) => Some(Reply::ReadIndex(self.group.commit_index())),
             Message::Session(_, request)
                 if request.takes_first_locks() && self.is_draining.load(Ordering::Relaxed) =>
             {
@@ -202,7 +208,7 @@ impl Leader {
             for (member, gateway) in gateways {
                 if lock(&gateway.last_contact).elapsed() > EPOCH_TIMEOUT {
                     warn!(
-                        member,
+                        peer = member,
                         "releasing the locks of a member that does not respond"
                     );
                     self.end_epoch(member, &gateway).await;
@@ -211,15 +217,14 @@ impl Leader {
         }
     }
 
-    /// Holds back new transactions until their epochs end, and waits for those with locks. So they do not notice
-    /// a planned change of the leader.
+    /// Blocks new transactions, and waits for those that hold locks. So neither fail when the leader steps down.
     pub(crate) async fn drain(&self) {
         self.is_draining.store(true, Ordering::Relaxed);
         let start = Instant::now();
         loop {
-            // Also lets requests take their locks that have just passed the check.
+            // Also lets requests that have passed the check acquire their locks.
             sleep(POLL_INTERVAL).await;
-            if !self.service.has_transactions() || start.elapsed() > DRAIN_TIMEOUT {
+            if !self.service.has_transactions() || start.elapsed() > LOCK_DRAIN_TIMEOUT {
                 return;
             }
         }
@@ -267,9 +272,9 @@ impl Registration {
 
 /// The [`Leader`], while this member leads the cluster. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct CurrentLeader(Arc<Mutex<Option<Arc<Leader>>>>);
+pub(crate) struct LocalLeader(Arc<Mutex<Option<Arc<Leader>>>>);
 
-impl CurrentLeader {
+impl LocalLeader {
     pub(crate) fn set(&self, leader: Option<Arc<Leader>>) {
         *lock(&self.0) = leader;
     }
@@ -287,23 +292,24 @@ impl CurrentLeader {
     }
 }
 
-impl RequestHandler for CurrentLeader {
+impl RequestHandler for LocalLeader {
     fn handle(&self, from: MemberId, request: Vec<u8>) -> BoxFuture<'static, Vec<u8>> {
-        let leader = self.clone();
-        async move {
-            let reply = match (u16::try_from(from.get()), borsh::from_slice(&request)) {
-                // A task of its own may block, and completes a commit although the connection breaks.
-                (Ok(member), Ok(message @ Message::Session(..))) => {
-                    drop(request);
-                    let task =
-                        tokio::spawn(async move { leader.on_message(member, message).await });
-                    task.await.unwrap_or(Reply::Ended)
-                }
-                (Ok(member), Ok(message)) => leader.on_message(member, message).await,
-                _ => Reply::Ended,
-            };
-            borsh::to_vec(&reply).expect("writing to memory cannot fail")
-        }
-        .boxed()
+        let (leader, is_large) = (self.clone(), request.len() >= LARGE_REQUEST_BYTES);
+        let reply = async move {
+            let member = u16::try_from(from.get()).ok()?;
+            let message = borsh::from_slice(&request).ok()?;
+            drop(request);
+            Some(leader.on_message(member, message).await)
+        };
+        // Spawned so that it may block, and a commit completes even if the connection closes.
+        let reply = if is_large {
+            spawn_blocking(|| Handle::current().block_on(reply))
+        } else {
+            tokio::spawn(reply)
+        };
+        let reply = reply.map(|reply| reply.ok().flatten().unwrap_or(Reply::Ended));
+        reply
+            .map(|reply| borsh::to_vec(&reply).expect("writing to memory cannot fail"))
+            .boxed()
     }
 }

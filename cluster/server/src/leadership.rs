@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-use crate::leader::{CurrentLeader, Leader};
+use crate::leader::{EPOCH_TIMEOUT, Leader, LocalLeader};
 use crate::member::MemberError;
 use crate::raft_log::{LEASE, RaftLog};
 
@@ -29,7 +29,7 @@ pub(crate) struct Leadership {
     pub(crate) database: Database,
     pub(crate) group: Group,
     pub(crate) log: Arc<RaftLog>,
-    pub(crate) current: CurrentLeader,
+    pub(crate) current: LocalLeader,
     pub(crate) task: Option<LeaderTask>,
 }
 
@@ -48,15 +48,15 @@ impl Leadership {
     }
 
     async fn lead(&self, term: u64, stop: &mut watch::Receiver<bool>) -> Result<(), MemberError> {
-        self.log.begin_term(term);
+        self.log.on_elected(term);
         let (mut leader, mut task) = (None, JoinSet::new());
         let served = tokio::select! {
             served = self.serve(&mut leader, &mut task) => served,
-            () = self.log.keep_lease(&self.group, term) => Ok(()),
+            () = self.log.renew_lease(&self.group, term) => Ok(()),
             // Also completes if the sender is dropped.
             _ = stop.wait_for(|stop| *stop) => Ok(()),
         };
-        self.log.end_term();
+        self.log.on_step_down();
         self.current.set(None);
         // Nothing that has begun in this term may propose a command in the next one.
         if let Some(leader) = leader {
@@ -77,7 +77,7 @@ impl Leadership {
         if self.log.propose(Vec::new()).await.is_err() {
             return Ok(());
         }
-        let service = LeaderService::open(&self.database)?;
+        let service = LeaderService::open(&self.database, EPOCH_TIMEOUT)?;
         if let Some(start) = &self.task {
             task.spawn(start(&self.database));
         }

@@ -22,7 +22,8 @@
 //!
 //! Failure model: a minority of the members can crash, or be cut off. Their clocks may be wrong, but must
 //! run at about the same rate. A member that has lost its data, or has older ones from a backup, must not
-//! return under its old number: it could vote twice. Missing data are detected, older ones are not.
+//! return under its old number: it could vote twice. Missing data are detected, also in a copy from before the
+//! first start; older data are not.
 
 mod cluster_client;
 mod gateway;

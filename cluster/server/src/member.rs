@@ -15,10 +15,10 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::gateway::{LEADER_TIMEOUT, MemberGateway};
-use crate::leader::CurrentLeader;
+use crate::leader::LocalLeader;
 use crate::leadership::{LeaderTask, Leadership};
 use crate::member_dir::{MemberDir, MemberDirError};
 use crate::raft_log::RaftLog;
@@ -30,7 +30,7 @@ use crate::replica::Replica;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time that open transactions have to end when the member stops. Too low: they fail. Too high: a forgotten one
 /// delays the restart.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+const SESSION_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between two looks for erased rows. Too low: each erasure rewrites the log. Too high: erased rows stay
 /// longer.
 const ERASURE_INTERVAL: Duration = Duration::from_secs(5);
@@ -86,7 +86,7 @@ pub struct Member {
     raft: RaftMember,
     log: Arc<RaftLog>,
     replica: Replica,
-    leader: CurrentLeader,
+    leader: LocalLeader,
     /// Database, while it is open.
     database: watch::Sender<Option<WeakDatabase>>,
 }
@@ -101,7 +101,7 @@ impl Member {
         let replica = Replica::open(&dir.path, cluster, Arc::clone(&log))?;
         let raft = RaftMember::start(&dir, Arc::new(replica.clone())).await?;
         log.set_group(raft.group.clone());
-        let leader = CurrentLeader::default();
+        let leader = LocalLeader::default();
         raft.host.set_forwarded_handler(Arc::new(leader.clone()));
         let (database, open) = watch::channel(None);
         tokio::spawn(purge_erased_data(raft.group.clone(), replica.clone(), open));
@@ -132,6 +132,14 @@ impl Member {
         let mut stop = self.raft.membership.must_stop.subscribe();
         tokio::spawn(stopped);
         let mut socket = Some(listener);
+        let prepare = async |database: &Database| {
+            let mut settings = prepare(database).await?;
+            settings.server_number = self.dir.number;
+            // A login waits for the leader too.
+            settings.startup_timeout += LEADER_TIMEOUT;
+            settings.drain_timeout = SESSION_DRAIN_TIMEOUT;
+            Ok::<_, E>(settings)
+        };
         // A snapshot of the leader closes the database, and another pass opens it again.
         while let Some(listener) = socket.as_ref().filter(|_| !*stop.borrow()) {
             // Cannot fail: the replica has the sender.
@@ -159,8 +167,11 @@ impl Member {
             let ended = async {
                 tokio::select! {
                     // New clients turn to other members. Transactions end before the gateway closes.
-                    _ = stop.wait_for(|stop| *stop) => return drop(socket.take()),
-                    () = self.wait_for_interruption(|| leadership.is_finished()) => {}
+                    _ = stop.wait_for(|stop| *stop) => {
+                        info!(member = number, "draining: the member stops after its open transactions");
+                        return drop(socket.take());
+                    }
+                    () = self.wait_for_snapshot_or_failure(|| leadership.is_finished()) => {}
                 }
                 gateway.close().await;
             };
@@ -175,15 +186,16 @@ impl Member {
             served?;
         }
         self.raft.stop().await;
+        info!(member = self.dir.number, "stopped");
         Ok(())
     }
 
     /// Waits until the database must be closed: for a snapshot, or because the member cannot continue.
-    async fn wait_for_interruption(&self, has_failed: impl Fn() -> bool) {
+    async fn wait_for_snapshot_or_failure(&self, has_failed: impl Fn() -> bool) {
         let is_installing = self.replica.is_installing();
         while !has_failed() && self.raft.failure().is_none() && !self.raft.was_removed() {
             if *is_installing.borrow() {
-                return warn!("ending all sessions to install a snapshot of the leader");
+                return warn!("ending all sessions to install a Raft snapshot from the leader");
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -235,14 +247,11 @@ async fn serve_clients<E>(
         refuse_clients(&listener).await
     };
     let mut ended = std::pin::pin!(ended);
-    let mut settings = tokio::select! {
+    let settings = tokio::select! {
         settings = prepared => settings?,
         never = refused => match never {},
         () = &mut ended => return Ok(()),
     };
-    // A login waits for the leader too.
-    settings.startup_timeout += LEADER_TIMEOUT;
-    settings.drain_timeout = DRAIN_TIMEOUT;
     pyralog_wire::serve(listener, database, settings, ended).await;
     Ok(())
 }

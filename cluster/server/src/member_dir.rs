@@ -28,7 +28,7 @@ const KEEPER_KEY: &str = "keeper.key";
 const UNUSED: &str = "unused";
 
 /// Start of the names of files that exist once another member has had data. Its number follows.
-const STARTED: &str = "started-";
+const BOOTSTRAPPED: &str = "bootstrapped-";
 /// Exists if the cluster is that of a validator, and not that of a database.
 const VALIDATOR: &str = "validator";
 /// Exists after the member was removed from its cluster.
@@ -337,17 +337,17 @@ impl MemberDir {
     }
 }
 
-/// Notes in the directory of a member that another one has data.
-pub(crate) fn mark_started(dir: &Path, other: MemberId) -> Result<(), MemberDirError> {
-    if !was_started(dir, other) {
-        write_new(&dir.join(format!("{STARTED}{other}")), "")?;
+/// Records in the directory of a member that another one has data.
+pub(crate) fn mark_bootstrapped(dir: &Path, other: MemberId) -> Result<(), MemberDirError> {
+    if !has_bootstrap_mark(dir, other) {
+        write_new(&dir.join(format!("{BOOTSTRAPPED}{other}")), "")?;
         sync_dir(dir)?;
     }
     Ok(())
 }
 
-pub(crate) fn was_started(dir: &Path, other: MemberId) -> bool {
-    dir.join(format!("{STARTED}{other}")).exists()
+pub(crate) fn has_bootstrap_mark(dir: &Path, other: MemberId) -> bool {
+    dir.join(format!("{BOOTSTRAPPED}{other}")).exists()
 }
 
 /// New directory of a member, with its key in memory.

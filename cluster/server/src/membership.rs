@@ -34,8 +34,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::member_dir::{
-    ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, check_members, mark_started,
-    was_started,
+    ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, check_members, has_bootstrap_mark,
+    mark_bootstrapped,
 };
 
 /// Interval at which the member polls the membership. Too low: CPU time. Too high: new members wait.
@@ -63,12 +63,12 @@ pub(crate) enum Request {
     Remove(u16),
     /// Tells a member that it was removed.
     Leave,
-    /// Tells a member to stop, if the cluster keeps its quorum without it.
+    /// Requests a graceful shutdown, if the cluster keeps its quorum without it.
     Drain,
     /// Announces that the sender has data.
-    Started,
+    MarkBootstrapped,
     /// Asks whether the sender has ever announced that.
-    WasStarted,
+    IsBootstrapped,
 }
 
 /// Member without a number.
@@ -87,7 +87,7 @@ pub(crate) enum Response {
     /// The leader can handle the request.
     NotLeader,
     Failed(String),
-    WasStarted(bool),
+    IsBootstrapped(bool),
 }
 
 /// State of a cluster as one member sees it.
@@ -95,6 +95,8 @@ pub(crate) enum Response {
 pub struct MemberStatus {
     /// Whether this member leads the cluster, and reaches a majority.
     pub is_leader: bool,
+    /// Whether the member is about to stop.
+    pub is_draining: bool,
     /// Index of the last log entry that the member has applied.
     pub applied: u64,
     /// All members. Those without a vote do not have all data yet.
@@ -144,6 +146,7 @@ pub(crate) struct Membership {
     pub(crate) was_removed: Arc<AtomicBool>,
     /// Whether the member is to stop. Only the member of a database subscribes.
     pub(crate) must_stop: watch::Sender<bool>,
+    pub(crate) is_draining: Arc<AtomicBool>,
     pub(crate) dir: PathBuf,
 }
 
@@ -189,14 +192,16 @@ impl Membership {
                 return Response::Done;
             }
             Request::Drain => return self.drain().await,
-            Request::Started => {
-                let marked = block_in_place(|| mark_started(&self.dir, from));
+            Request::MarkBootstrapped => {
+                let marked = block_in_place(|| mark_bootstrapped(&self.dir, from));
                 return marked.map_or_else(
                     |error| Response::Failed(error.to_string()),
                     |()| Response::Done,
                 );
             }
-            Request::WasStarted => return Response::WasStarted(was_started(&self.dir, from)),
+            Request::IsBootstrapped => {
+                return Response::IsBootstrapped(has_bootstrap_mark(&self.dir, from));
+            }
             Request::Add(_) | Request::Remove(_) if !self.group.confirm_leadership().await => {
                 return Response::NotLeader;
             }
@@ -219,6 +224,7 @@ impl Membership {
         });
         MemberStatus {
             is_leader,
+            is_draining: self.is_draining.load(Ordering::SeqCst) || *self.must_stop.borrow(),
             applied: status.applied.map_or(0, |applied| applied.index),
             members: members.collect(),
         }
@@ -290,51 +296,51 @@ impl Membership {
         Ok(())
     }
 
-    /// Stops this member, if a majority of the voters is left that has all data.
+    /// Stops this member, if a quorum of healthy voters is left.
     async fn drain(&self) -> Response {
+        let refuse =
+            |cause| Response::Failed(format!("cannot drain member {}: {cause}", self.number));
         if self.must_stop.receiver_count() == 0 {
-            return Response::Failed(
-                "only members of a database can be drained; stop the node instead".to_owned(),
-            );
+            return refuse("it belongs to a validator; stop its node instead".to_owned());
+        }
+        // Set before the check, so that two members cannot count on each other.
+        if self.is_draining.swap(true, Ordering::SeqCst) {
+            return refuse("it is draining already".to_owned());
         }
         let status = self.group.status();
         let applied = status.applied.map_or(0, |applied| applied.index);
-        let others = status
-            .voters
-            .iter()
-            .filter(|id| **id != member_id(self.number));
+        let others = status.voters.iter();
+        let others = others.filter(|id| **id != member_id(self.number));
         let requests = others.filter_map(|id| {
             let member = status.members.get(id)?.clone();
             Some(self.request(Peer { id: *id, member }, &Request::Status))
         });
+        let is_healthy = |other: &MemberStatus| {
+            !other.is_draining && other.applied + MISSING_ENTRIES_MAX >= applied
+        };
         let responses = join_all(requests).await.into_iter().flatten();
-        let ready = responses.filter(|response| {
-            matches!(response, Response::Status(other) if other.applied + MISSING_ENTRIES_MAX >= applied)
-        });
-        let (ready, quorum) = (ready.count(), status.voters.len() / 2 + 1);
-        if ready < quorum {
-            return Response::Failed(format!(
-                "cannot drain member {}: the cluster needs {quorum} other voters that are reachable and have caught \
-                 up, but has {ready}; first start the others",
-                self.number
+        let healthy = responses
+            .filter(|response| matches!(response, Response::Status(other) if is_healthy(other)));
+        let (healthy, quorum) = (healthy.count(), status.voters.len() / 2 + 1);
+        if healthy < quorum {
+            self.is_draining.store(false, Ordering::SeqCst);
+            return refuse(format!(
+                "the cluster would lose its quorum ({quorum} healthy voters required, {healthy} would remain); \
+                 first start or add a member"
             ));
         }
-        info!(
-            member = self.number,
-            "draining: the member stops after its open transactions"
-        );
         self.must_stop.send_replace(true);
         Response::Done
     }
 
     /// Announces to each other member once that this one has data.
-    async fn announce_start(&self, members: &[ClusterMember], informed: &mut BTreeSet<u16>) {
+    async fn announce_bootstrap(&self, members: &[ClusterMember], informed: &mut BTreeSet<u16>) {
         let others = members
             .iter()
             .filter(|member| !informed.contains(&member.number));
         let requests = others.map(async |member| {
             let response = self
-                .request(member.to_peer().ok()?, &Request::Started)
+                .request(member.to_peer().ok()?, &Request::MarkBootstrapped)
                 .await;
             matches!(response, Some(Response::Done)).then_some(member.number)
         });
@@ -384,9 +390,9 @@ impl Membership {
         let Some((next, _)) = others.max_by_key(|(_, last)| last.map(|last| last.index)) else {
             return;
         };
-        if let Err(error) = self.group.transfer_leadership(*next).await {
+        if self.group.transfer_leadership(*next).await.is_err() {
             // For example, because the other members stop as well.
-            info!(%error, "the transfer of the leadership has failed; the other members elect a leader");
+            info!(peer = %next, "the leadership transfer has timed out");
         }
     }
 
@@ -430,7 +436,8 @@ impl Membership {
                 self.check_removal(&settings.members).await;
                 next_check = Instant::now() + REMOVAL_CHECK_INTERVAL;
             }
-            self.announce_start(&settings.members, &mut informed).await;
+            self.announce_bootstrap(&settings.members, &mut informed)
+                .await;
             sleep(INTERVAL).await;
         }
     }
@@ -487,7 +494,7 @@ impl Membership {
 }
 
 /// Reports whether another member knows that the one with this directory was started before.
-pub(crate) async fn is_known_as_started(dir: &MemberDir) -> bool {
+pub(crate) async fn is_bootstrapped(dir: &MemberDir) -> bool {
     let network = TcpNetwork::new(&dir.key);
     let others = dir
         .settings
@@ -495,9 +502,9 @@ pub(crate) async fn is_known_as_started(dir: &MemberDir) -> bool {
         .iter()
         .filter(|member| member.number != dir.number);
     let peers = others.filter_map(|member| member.to_peer().ok());
-    let requests = peers.map(|peer| request_from(&network, peer, &Request::WasStarted));
+    let requests = peers.map(|peer| request_from(&network, peer, &Request::IsBootstrapped));
     let mut responses = join_all(requests).await.into_iter();
-    responses.any(|response| matches!(response, Ok(Response::WasStarted(true))))
+    responses.any(|response| matches!(response, Ok(Response::IsBootstrapped(true))))
 }
 
 /// Sends a request to a member with the keys of a network.
@@ -508,7 +515,7 @@ pub(crate) async fn request_from(
 ) -> std::io::Result<Response> {
     let limit = match request {
         Request::Add(_) | Request::Remove(_) | Request::Drain => CHANGE_TIMEOUT,
-        Request::Status | Request::Leave | Request::Started | Request::WasStarted => {
+        Request::Status | Request::Leave | Request::MarkBootstrapped | Request::IsBootstrapped => {
             RESPONSE_TIMEOUT
         }
     };

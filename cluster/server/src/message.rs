@@ -1,7 +1,7 @@
 //! Messages between gateways and the leader.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_raft::Channel;
+use pyralog_raft::ConnectionClass;
 use pyralog_session::{Epoch, PeerNotification, Request, Response};
 
 /// Message of a gateway.
@@ -18,11 +18,12 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn channel(&self) -> Channel {
+    pub(crate) fn class(&self) -> ConnectionClass {
         match self {
-            Self::Register | Self::Unregister(_) | Self::KeepAlive(_) => Channel::KeepAlive,
-            Self::Session(_, request) if request.is_commit() => Channel::Commands,
-            Self::ReadIndex(_) | Self::Session(..) => Channel::Requests,
+            Self::Register | Self::Unregister(_) | Self::KeepAlive(_) => ConnectionClass::KeepAlive,
+            Self::Session(_, request) if request.is_commit() => ConnectionClass::Commands,
+            Self::Session(_, request) if request.takes_locks() => ConnectionClass::Locks,
+            Self::ReadIndex(_) | Self::Session(..) => ConnectionClass::Requests,
         }
     }
 }

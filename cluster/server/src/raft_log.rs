@@ -51,12 +51,12 @@ impl RaftLog {
     }
 
     /// Accepts commands for this term from now on.
-    pub(crate) fn begin_term(&self, term: u64) {
+    pub(crate) fn on_elected(&self, term: u64) {
         self.term.send_replace(Some(term));
     }
 
     /// Renews the lease until this member no longer leads the group in this term.
-    pub(crate) async fn keep_lease(&self, group: &Group, term: u64) {
+    pub(crate) async fn renew_lease(&self, group: &Group, term: u64) {
         let mut last_renewal = Instant::now();
         loop {
             let start = Instant::now();
@@ -75,7 +75,7 @@ impl RaftLog {
     }
 
     /// Ends the lease, and fails all commands in flight.
-    pub(crate) fn end_term(&self) {
+    pub(crate) fn on_step_down(&self) {
         self.set_lease_end(None);
         self.term.send_replace(None);
     }

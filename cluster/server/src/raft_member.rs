@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use crate::member::MemberError;
 use crate::member_dir::{ClusterMember, MemberDir};
-use crate::membership::{Membership, is_known_as_started, member_id};
+use crate::membership::{Membership, is_bootstrapped, member_id};
 use crate::raft_log::LEASE;
 
 /// The only group.
@@ -40,7 +40,7 @@ impl RaftMember {
     ) -> Result<Self, MemberError> {
         Self::check_data(dir, &[])?;
         // The directory may be a copy from before the first start.
-        if dir.is_unused() && is_known_as_started(dir).await {
+        if dir.is_unused() && is_bootstrapped(dir).await {
             return Err(dir.lost().into());
         }
         let has_logs = dir.path.join(LOGS).exists();
@@ -77,6 +77,7 @@ impl RaftMember {
             number: dir.number,
             was_removed: Arc::default(),
             must_stop: watch::Sender::new(false),
+            is_draining: Arc::default(),
             dir: dir.path.clone(),
         };
         host.set_service(Arc::new(membership.clone()));

@@ -42,7 +42,7 @@ pub(crate) async fn refuse_clients(listener: &TcpListener) -> Infallible {
     }
 }
 
-/// Tells a client that there is no leader. Clients read an error only after their requests to encrypt the
+/// Sends the error `57P03` to a client. Clients read an error only after their requests to encrypt the
 /// connection are answered.
 async fn refuse(client: &mut TcpStream) -> io::Result<()> {
     loop {

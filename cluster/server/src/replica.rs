@@ -19,6 +19,7 @@ use pyralog_session::ROWS;
 use pyralog_store::Options;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use tokio::sync::watch;
+use tokio::task::block_in_place;
 
 use crate::member::MemberError;
 use crate::raft_log::RaftLog;
@@ -78,7 +79,8 @@ impl Replica {
 
     /// Returns the rows.
     pub(crate) fn pyramid(&self) -> io::Result<Arc<Pyramid>> {
-        let pyramid = self.0.lock().clone();
+        // A long command or a snapshot may hold the lock for seconds.
+        let pyramid = block_in_place(|| self.0.lock().clone());
         pyramid.ok_or_else(not_open)
     }
 

@@ -48,6 +48,13 @@ impl Clients {
         own.count()
     }
 
+    /// Ends a session that has too many unread notifications.
+    pub(crate) fn end_listener(&self, process_id: i32) {
+        if let Some((_, interrupt)) = self.entries().get(&process_id) {
+            interrupt.terminate_after_overflow();
+        }
+    }
+
     /// Stops the running statement of a client, or ends its session. Returns whether it exists.
     pub(crate) fn stop(&self, process_id: i32, is_end: bool) -> bool {
         let entries = self.entries();

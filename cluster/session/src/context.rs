@@ -21,7 +21,7 @@ use crate::leader::{
 };
 use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
-use crate::sequences::{SequenceRules, next_state};
+use crate::sequences::{SequenceOptions, next_state};
 use crate::settings::{MODE_SETTINGS, SessionSettings, mode_setting};
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
@@ -278,7 +278,7 @@ impl pyralog_sql::Session for Context<'_> {
         if !id.is_temporary() {
             self.check_writable("nextval()")?;
         }
-        let rules = SequenceRules::new(self.sequence(id)?);
+        let rules = SequenceOptions::new(self.sequence(id)?);
         let value = if id.is_temporary() {
             let temporary = &mut self.numbers.borrow_mut().temporary;
             let next = next_state(&rules, temporary.get(&id).copied())?;

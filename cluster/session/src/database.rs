@@ -376,7 +376,7 @@ impl Database {
                 process_id,
                 "ending a session that does not read its notifications"
             );
-            self.0.clients.stop(process_id, true);
+            self.0.clients.end_listener(process_id);
         }
     }
 

@@ -25,7 +25,7 @@ pub(crate) use self::message::{LockRequest, Operation, Output};
 pub use self::message::{PeerNotification, Request, Response};
 pub use self::service::{LeaderService, LeadershipLost};
 
-/// Id of the registration of a gateway with a leader. It ends if the leader changes, or a request is lost.
+/// Id of the registration of a gateway with a leader; random, not ordered. It ends if the leader changes, or a request is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, borsh::BorshSerialize, borsh::BorshDeserialize)]
 pub struct Epoch(u64);
 
@@ -71,6 +71,6 @@ pub enum Unavailable {
 pub enum CallError {
     /// The epoch has ended. The leader may have handled the request.
     EpochEnded,
-    /// The request is too long, and was not sent.
-    TooLong,
+    /// The request is too large, and was not sent.
+    TooLarge,
 }

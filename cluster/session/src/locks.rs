@@ -491,7 +491,7 @@ impl LockTable {
 
     /// Returns the point at which a transaction is, for [`Self::release_since`], and whether its session holds
     /// session-level locks.
-    pub(crate) fn held(&self, owner: LockOwner) -> (LockPosition, bool) {
+    pub(crate) fn summarize(&self, owner: LockOwner) -> (LockPosition, bool) {
         let locks = self.locks();
         let held = locks.held.get(&owner);
         held.map_or_else(Default::default, |held| {

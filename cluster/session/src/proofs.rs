@@ -26,10 +26,10 @@ impl Context<'_> {
     /// Commits to the latest records of all rows, and proves that `record` is one of them; `None` if it
     /// is not.
     fn prove_latest(&self, record: LeafIndex) -> Result<Option<LatestBits>, SqlError> {
-        while let Output::IsComplete(false) = self.call_leader(Operation::ReadLatest)? {
+        while let Output::IsComplete(false) = self.call_leader(Operation::ScanLatestRecords)? {
             self.check_canceled()?;
         }
-        match self.call_leader(Operation::ProveLatest(record))? {
+        match self.call_leader(Operation::ProveLatestRecord(record))? {
             Output::Latest(bits) => Ok(bits.map(|bits| *bits)),
             _ => Err(unexpected_response()),
         }

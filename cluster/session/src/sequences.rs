@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_pyramid::{PartitionSnapshot, SequenceState};
@@ -11,6 +10,7 @@ use pyralog_sql::catalog::{ObjectId, Sequence};
 use pyralog_sql::command::TableId;
 use pyralog_sql::query::{Direction, KeyRange, Storage, StorageError};
 use pyralog_sql::{IndexId, KeyBuilder, SqlError, SqlState, prefix_end};
+use tokio::sync::Mutex;
 use tokio::task::block_in_place;
 
 use crate::database::{CommandIds, Database, read_error};
@@ -25,7 +25,7 @@ const ATTEMPTS_MAX: usize = 100;
 /// Parts of the definition of a sequence that decide its next number. The leader cannot look them up, because
 /// the definition may not be committed yet.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct SequenceRules {
+pub(crate) struct SequenceOptions {
     id: ObjectId,
     name: String,
     start: i64,
@@ -35,7 +35,7 @@ pub(crate) struct SequenceRules {
     is_cyclic: bool,
 }
 
-impl SequenceRules {
+impl SequenceOptions {
     pub(crate) fn new(sequence: &Sequence) -> Self {
         Self {
             id: sequence.id,
@@ -49,7 +49,8 @@ impl SequenceRules {
     }
 }
 
-/// Numbers that sessions can take.
+/// Numbers that sessions can take. The lock is held during commits, so its waiters must not block the threads of
+/// the runtime.
 #[derive(Default)]
 pub(crate) struct Sequences(Mutex<State>);
 
@@ -70,32 +71,26 @@ struct Reserved {
 }
 
 impl Sequences {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes the next number.
-    pub(crate) fn next(
+    pub(crate) async fn next(
         &self,
-        sequence: &SequenceRules,
+        sequence: &SequenceOptions,
         database: &Database,
     ) -> Result<i64, SqlError> {
-        // Another session holds the lock while it writes.
-        let reserved = self.0.try_lock().ok();
-        let reserved = reserved.and_then(|mut state| state.next_reserved(sequence));
-        match reserved {
+        let mut state = self.0.lock().await;
+        match state.next_reserved(sequence) {
             Some(next) => Ok(next),
-            None => block_in_place(|| self.reserve(sequence, database)),
+            None => block_in_place(|| Self::reserve(&mut state, sequence, database)),
         }
     }
 
-    /// Takes the next number, and reserves more if necessary.
-    fn reserve(&self, sequence: &SequenceRules, database: &Database) -> Result<i64, SqlError> {
-        let mut state = self.state();
-        if let Some(next) = state.next_reserved(sequence) {
-            return Ok(next);
-        }
-        let State { reserved, source } = &mut *state;
+    /// Reserves more numbers, and takes the first one.
+    fn reserve(
+        state: &mut State,
+        sequence: &SequenceOptions,
+        database: &Database,
+    ) -> Result<i64, SqlError> {
+        let State { reserved, source } = state;
         let count = reserved
             .get(&sequence.id)
             .map_or(RESERVED_MIN, |known| known.next_count);
@@ -124,12 +119,12 @@ impl Sequences {
     }
 
     /// Returns the last number; `None` if the sequence was never used.
-    pub(crate) fn get(
+    pub(crate) async fn get(
         &self,
         sequence: ObjectId,
         database: &Database,
     ) -> Result<Option<SequenceState>, SqlError> {
-        if let Some(reserved) = self.state().reserved.get(&sequence) {
+        if let Some(reserved) = self.0.lock().await.reserved.get(&sequence) {
             return Ok(Some(SequenceState {
                 last_value: reserved.last,
                 is_called: true,
@@ -142,14 +137,14 @@ impl Sequences {
     }
 
     /// Sets the last number, or the next one if `is_called` is unset.
-    pub(crate) fn set(
+    pub(crate) async fn set(
         &self,
         sequence: ObjectId,
         new: SequenceState,
         database: &Database,
     ) -> Result<(), SqlError> {
+        let mut state = self.0.lock().await;
         block_in_place(|| {
-            let mut state = self.state();
             let State { reserved, source } = &mut *state;
             update(sequence, source, database, |_| Ok(new))?;
             reserved.remove(&sequence);
@@ -160,7 +155,7 @@ impl Sequences {
 
 impl State {
     /// Takes the next number if it is reserved.
-    fn next_reserved(&mut self, sequence: &SequenceRules) -> Option<i64> {
+    fn next_reserved(&mut self, sequence: &SequenceOptions) -> Option<i64> {
         let known = self.reserved.get_mut(&sequence.id)?;
         // `ALTER SEQUENCE` may have changed the increment and the limits since.
         if known.increment != sequence.increment || known.remaining == 0 {
@@ -226,7 +221,7 @@ fn update(
 
 /// Returns the state of a sequence after the next number, which is the last one then.
 pub(crate) fn next_state(
-    sequence: &SequenceRules,
+    sequence: &SequenceOptions,
     state: Option<SequenceState>,
 ) -> Result<SequenceState, SqlError> {
     let last_value = match state {
@@ -241,7 +236,7 @@ pub(crate) fn next_state(
 }
 
 /// Returns the number after another one.
-fn next_value(sequence: &SequenceRules, last: i64) -> Result<i64, SqlError> {
+fn next_value(sequence: &SequenceOptions, last: i64) -> Result<i64, SqlError> {
     let next = last.checked_add(sequence.increment);
     if let Some(next) = next.filter(|next| (sequence.min..=sequence.max).contains(next)) {
         return Ok(next);
@@ -262,7 +257,7 @@ fn next_value(sequence: &SequenceRules, last: i64) -> Result<i64, SqlError> {
 }
 
 /// Returns how many numbers follow before the limit.
-fn steps_left(sequence: &SequenceRules, first: i64) -> u64 {
+fn steps_left(sequence: &SequenceOptions, first: i64) -> u64 {
     let limit = if sequence.increment > 0 {
         sequence.max
     } else {

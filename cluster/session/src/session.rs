@@ -23,6 +23,7 @@ use pyralog_wire::session::{
     TransactionStatus,
 };
 use pyralog_wire::{Interrupt, Oid, Severity, SqlError};
+use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
@@ -95,6 +96,12 @@ enum Input {
 /// Number of locks that a session takes before others can take one. Too low: statements that change many
 /// rows take longer. Too high: other sessions wait.
 const LOCK_BATCH_MAX: usize = 1_000;
+/// Length of their keys. Too low: like above. Too high: the waiting requests of all sessions fill the connection to
+/// the leader.
+const LOCK_BATCH_BYTES_MAX: usize = 128 << 10;
+/// Size of a transaction from which its commit in a cluster hands the other tasks of its thread over. Too low: more
+/// hand-overs. Too high: heartbeats wait while it is encoded.
+const LARGE_COMMIT_BYTES: usize = 1 << 20;
 
 /// Returns the lock that a statement requires.
 fn lock_request((key, lock): &(Arc<[u8]>, RowLock)) -> LockRequest {
@@ -532,7 +539,9 @@ impl ClientSession {
     async fn lock(&mut self, locks: &[(Arc<[u8]>, RowLock)]) -> Result<LockOutcome, SqlError> {
         let timeout = self.settings.current.timeout("lock_timeout");
         let client = &self.client;
-        for batch in locks.chunks(LOCK_BATCH_MAX) {
+        let key_bytes = locks.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
+        let batch_length = (LOCK_BATCH_BYTES_MAX / key_bytes.max(1)).clamp(1, LOCK_BATCH_MAX);
+        for batch in locks.chunks(batch_length) {
             let requests = batch.iter().map(lock_request).collect();
             let refused = client
                 .leader
@@ -605,7 +614,12 @@ impl ClientSession {
             return Ok(());
         }
         let has_changes = !self.begin().writes.is_empty();
-        let committed = self.commit_changes().await;
+        let is_large = self.begin().writes.bytes() >= LARGE_COMMIT_BYTES;
+        let committed = if is_large && self.client.database.gateway().is_some() {
+            block_in_place(|| Handle::current().block_on(self.commit_changes()))
+        } else {
+            self.commit_changes().await
+        };
         let has_erased = matches!(committed, Ok(true));
         let committed = committed.map(|_| ());
         let commands = std::mem::take(&mut self.channel_commands);
@@ -1103,7 +1117,7 @@ impl pyralog_wire::Session for ClientSession {
         let running = self.start_statement(&statement.0);
         self.running = Some(Arc::clone(&running));
         let executed = self.execute_client_statement(statement, parameters).await;
-        self.client.leader.flush().await;
+        self.client.leader.wait_for_release().await;
         running.add(start, &executed);
         Ok(running.attach_to(executed?))
     }
@@ -1145,7 +1159,7 @@ impl pyralog_wire::Session for ClientSession {
         let running = self.running.take();
         let start = Instant::now();
         let committed = self.auto_commit().await;
-        self.client.leader.flush().await;
+        self.client.leader.wait_for_release().await;
         if let Some(running) = running {
             running.add(start, &committed);
         }
@@ -1168,7 +1182,7 @@ impl pyralog_wire::Session for ClientSession {
             Some(transaction) if transaction.is_block => transaction.fail(),
             _ => self.roll_back(),
         }
-        self.client.leader.flush().await;
+        self.client.leader.wait_for_release().await;
     }
 
     fn transaction_status(&self) -> TransactionStatus {

@@ -81,6 +81,8 @@ fn network(address: IpAddr) -> IpAddr {
 /// Interrupts of all connections, by the process ids that clients know.
 #[derive(Debug, Default)]
 pub(crate) struct Registry {
+    /// High bits of all process ids.
+    prefix: i32,
     next_process_id: AtomicI32,
     entries: Mutex<BTreeMap<i32, (i32, Interrupt)>>,
 }
@@ -94,16 +96,27 @@ pub(crate) struct Registration {
     pub(crate) interrupt: Interrupt,
 }
 
+/// Bits of a process id that count the connections of a server.
+const COUNTER_BITS: u32 = 21;
+
 impl Registry {
+    pub(crate) fn new(server_number: u16) -> Self {
+        Self {
+            prefix: (i32::from(server_number) << COUNTER_BITS) & i32::MAX,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn register(self: &Arc<Self>) -> Result<Registration, getrandom::Error> {
         let mut secret = [0; 4];
         getrandom::fill(&mut secret)?;
         let secret = i32::from_be_bytes(secret);
         let interrupt = Interrupt::default();
         let mut entries = lock(&self.entries);
-        // After 2³¹ connections, some of the first may still be open.
+        // After 2²¹ connections, some of the first may still be open.
         let process_id = loop {
-            let process_id = self.next_process_id.fetch_add(1, Ordering::Relaxed) & i32::MAX;
+            let count = self.next_process_id.fetch_add(1, Ordering::Relaxed);
+            let process_id = self.prefix | (count & ((1 << COUNTER_BITS) - 1));
             if process_id != 0 && !entries.contains_key(&process_id) {
                 break process_id;
             }

@@ -21,10 +21,12 @@ pub(crate) enum Cause {
     UserRequest,
     /// The statement ran longer than `statement_timeout`.
     StatementTimeout,
-    /// The server stops. This lasts.
+    /// The server stops. It is never cleared.
     Shutdown,
-    /// A failover has ended the advisory locks or the subscriptions of the session. This lasts.
+    /// A failover has ended the advisory locks or the subscriptions of the session. It is never cleared.
     Failover,
+    /// The session has too many unread notifications from other members. It is never cleared.
+    Overflow,
 }
 
 impl Cause {
@@ -38,11 +40,19 @@ impl Cause {
                 "57P01",
                 "terminating connection due to administrator command",
             ),
-            Self::Failover => SqlError::fatal("57P01", "terminating connection due to a failover")
-                .with_detail(
-                    "The session has lost its advisory locks, or may have missed notifications.",
-                )
-                .with_hint("Connect again."),
+            Self::Overflow => SqlError::fatal(
+                "54000",
+                "terminating connection due to too many unread notifications",
+            )
+            .with_hint("A client that listens must end its transaction."),
+            Self::Failover => SqlError::fatal(
+                "57P01",
+                "terminating connection due to a lost connection to the leader",
+            )
+            .with_detail(
+                "The session has lost its advisory locks, or may have missed notifications.",
+            )
+            .with_hint("Connect again."),
         }
     }
 }
@@ -67,6 +77,11 @@ impl Interrupt {
     /// Ends the session, because it has lost state that the leader of a cluster kept for it.
     pub fn terminate_after_failover(&self) {
         self.raise(Cause::Failover);
+    }
+
+    /// Ends the session, because its queue of notifications is full.
+    pub fn terminate_after_overflow(&self) {
+        self.raise(Cause::Overflow);
     }
 
     /// Fails if the running statement must stop. Call it between units of work of a few

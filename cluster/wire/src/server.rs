@@ -57,8 +57,8 @@ pub async fn serve<B: Backend>(
             limits.session_count_max,
             limits.session_count_per_address_max,
         ),
+        registry: Arc::new(Registry::new(settings.server_number)),
         settings,
-        registry: Arc::default(),
         is_draining: watch::Sender::new(false),
     });
     let mut tasks = JoinSet::new();

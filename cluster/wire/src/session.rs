@@ -92,7 +92,7 @@ pub trait Session: Send + 'static {
     /// Rows of an executed statement that are still to be fetched.
     type Cursor: Send + 'static;
 
-    /// Notes that a message of the client has arrived. Its statements must see all transactions that were
+    /// Records that a message of the client has arrived. Its statements must see all transactions that were
     /// committed before now.
     fn on_message(&mut self) {}
 

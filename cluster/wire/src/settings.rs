@@ -32,6 +32,8 @@ pub struct Settings {
     /// Time in which a client must read something while the server waits to send. Too low:
     /// clients that process large results fail. Too high: a client that hangs keeps its locks.
     pub write_timeout: Duration,
+    /// Number of this server in its cluster, below 1,024. Process ids begin with it, so they are unique there.
+    pub server_number: u16,
     /// Time that open transactions have to end when the server stops, before it interrupts them.
     pub drain_timeout: Duration,
     /// Time that sessions have to react when the server stops.
@@ -49,6 +51,7 @@ impl Settings {
             startup_timeout: Duration::from_secs(10),
             idle_timeout: None,
             write_timeout: Duration::from_mins(5),
+            server_number: 0,
             drain_timeout: Duration::ZERO,
             shutdown_timeout: Duration::from_secs(10),
         }

@@ -9,10 +9,10 @@ use pyralog_sql::command::{Command, CommandId};
 use pyralog_sql::{LockStrength, SqlError, SqlState};
 use pyralog_wire::Interrupt;
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, JoinSet, block_in_place};
+use tokio::task::{JoinHandle, JoinSet, block_in_place, unconstrained};
 use tokio::time::timeout;
 
-use super::message::{LockReport, LockRequest, Operation, Output, PeerNotification, Request};
+use super::message::{LockRequest, LockResult, Operation, Output, PeerNotification, Request};
 use super::service::canceled;
 use super::{CallError, Epoch, Gateway, Unavailable};
 use crate::commands::serialization_failure;
@@ -41,7 +41,7 @@ struct State {
     /// Epoch in which the session got what it holds; `None` if it holds nothing, or there is no cluster.
     epoch: Option<Epoch>,
     /// Whether the transaction may hold locks or object ids.
-    is_transaction_bound: bool,
+    has_transaction_state: bool,
     position: LockPosition,
     has_session_locks: bool,
     is_listening: bool,
@@ -55,7 +55,7 @@ struct State {
 pub(crate) fn wait_blocking<T>(future: impl Future<Output = T>) -> T {
     let mut future = pin!(future);
     // On a single server, most requests complete at once.
-    let output = future.as_mut().now_or_never();
+    let output = unconstrained(future.as_mut()).now_or_never();
     output.unwrap_or_else(|| block_in_place(|| Handle::current().block_on(future)))
 }
 
@@ -77,11 +77,11 @@ impl LeaderClient {
         LockOwner::of_session(0, self.session)
     }
 
-    fn request(&self, operation: Operation, is_bound: bool) -> Request {
+    fn request(&self, operation: Operation, has_leader_state: bool) -> Request {
         Request {
             session: self.session,
             operation,
-            is_bound,
+            has_leader_state,
             notifications: Vec::new(),
         }
     }
@@ -107,7 +107,7 @@ impl LeaderClient {
 
     /// Sends a request, and returns its result. If the session holds nothing, the request survives a failover.
     pub(crate) async fn call(&self, operation: Operation) -> Result<Output, SqlError> {
-        let binds = matches!(
+        let acquires_state = matches!(
             operation,
             Operation::Lock { .. } | Operation::ReserveObjectIds(_)
         );
@@ -119,7 +119,7 @@ impl LeaderClient {
                 return self.cancel_on_interrupt(execute(operation), cancel).await;
             }
         };
-        self.flush().await;
+        self.wait_for_release().await;
         let bound = self.state().epoch;
         for _ in 0..ATTEMPT_COUNT_MAX {
             let epoch = match bound {
@@ -131,13 +131,13 @@ impl LeaderClient {
             let response = self.cancel_on_interrupt(send(operation.clone()), cancel);
             match response.await {
                 Ok(response) => {
-                    if binds {
+                    if acquires_state {
                         let mut state = self.state();
-                        (state.epoch, state.is_transaction_bound) = (Some(epoch), true);
+                        (state.epoch, state.has_transaction_state) = (Some(epoch), true);
                     }
                     return Ok(response.0?);
                 }
-                Err(CallError::TooLong) => return Err(too_long()),
+                Err(CallError::TooLarge) => return Err(too_large()),
                 Err(CallError::EpochEnded) if bound.is_some() => break,
                 Err(CallError::EpochEnded) => {}
             }
@@ -212,7 +212,7 @@ impl LeaderClient {
         let Output::Locks(report) = self.call(operation).await? else {
             return Err(unexpected_response());
         };
-        let LockReport {
+        let LockResult {
             failure,
             position,
             has_session_locks,
@@ -244,7 +244,7 @@ impl LeaderClient {
     /// Releases the locks of the transaction.
     pub(crate) fn end_transaction(&self) {
         self.release_since(LockPosition::default());
-        self.update(|state| state.is_transaction_bound = false);
+        self.update(|state| state.has_transaction_state = false);
     }
 
     /// Releases all session-level advisory locks.
@@ -277,7 +277,7 @@ impl LeaderClient {
     }
 
     /// Waits until the leader has released the locks that the session has given up.
-    pub(crate) async fn flush(&self) {
+    pub(crate) async fn wait_for_release(&self) {
         let release = self.state().release.take();
         if let Some(release) = release {
             // Fails only if the runtime stops.
@@ -285,7 +285,7 @@ impl LeaderClient {
         }
     }
 
-    /// Notes whether the session listens to channels.
+    /// Records whether the session listens to channels.
     pub(crate) async fn set_listening(&self, is_listening: bool) {
         let Some(gateway) = self.database.gateway() else {
             return;
@@ -308,7 +308,7 @@ impl LeaderClient {
         };
         if !state.has_session_locks && !state.is_listening {
             state.watchdog = None;
-            state.epoch = state.is_transaction_bound.then_some(epoch);
+            state.epoch = state.has_transaction_state.then_some(epoch);
         } else if state.watchdog.is_none() {
             let (gateway, interrupt) = (Arc::clone(gateway), self.interrupt.clone());
             state.watchdog.insert(JoinSet::new()).spawn(async move {
@@ -335,12 +335,13 @@ impl LeaderClient {
         if command.is_none() && notifications.is_empty() && !has_locks {
             return Ok(());
         }
-        self.flush().await;
+        self.wait_for_release().await;
         let bound = self.state().epoch;
         let epoch = match bound {
             Some(epoch) => epoch,
             None => self.interruptible(gateway.epoch()).await?,
         };
+        let has_notifications = !notifications.is_empty();
         let id = command.as_ref().map(|command| command.id);
         let request = Request {
             notifications,
@@ -351,8 +352,11 @@ impl LeaderClient {
                 self.state().position = LockPosition::default();
                 Ok(response.0.map(drop)?)
             }
-            (Err(CallError::TooLong), _) => Err(too_long()),
+            (Err(CallError::TooLarge), _) => Err(too_large()),
             (Err(CallError::EpochEnded), Some(id)) => self.resolve_commit(&**gateway, id).await,
+            (Err(CallError::EpochEnded), None) if has_notifications => {
+                Err(unknown_result("the connection to the leader was lost"))
+            }
             (Err(CallError::EpochEnded), None) => Err(failover()),
         }
     }
@@ -361,9 +365,7 @@ impl LeaderClient {
     /// locks are lost.
     async fn resolve_commit(&self, gateway: &dyn Gateway, id: CommandId) -> Result<(), SqlError> {
         if let Err(cause) = gateway.wait_for_read().await {
-            let message = format!("the transaction may or may not be committed: {cause}");
-            let error = SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message);
-            return Err(error.with_hint("Read its rows to find out."));
+            return Err(unknown_result(cause));
         }
         let rows = self.database.partition_snapshot().map_err(read_error)?;
         if rows.has_applied(id).map_err(read_error)? {
@@ -382,11 +384,17 @@ impl From<Unavailable> for SqlError {
 }
 
 fn failover() -> SqlError {
-    serialization_failure("a failover")
+    serialization_failure("a lost connection to the leader")
 }
 
-fn too_long() -> SqlError {
-    let message = "the transaction is too long for the log of the cluster";
+fn unknown_result(cause: impl std::fmt::Display) -> SqlError {
+    let message = format!("the result of the commit is unknown: {cause}");
+    SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message)
+        .with_hint("Check whether the transaction has committed before you retry it.")
+}
+
+fn too_large() -> SqlError {
+    let message = "the transaction is too large to replicate";
     SqlError::new(SqlState::PROGRAM_LIMIT, message).with_hint("Use several transactions.")
 }
 

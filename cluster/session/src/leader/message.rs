@@ -8,7 +8,7 @@ use pyralog_sql::command::Command;
 use pyralog_sql::{LockStrength, LockWait, SqlError, SqlState};
 
 use crate::locks::{LockError, LockMode, LockPosition, LockScope, LockTarget};
-use crate::sequences::SequenceRules;
+use crate::sequences::SequenceOptions;
 
 /// Request of a session.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
@@ -17,7 +17,7 @@ pub struct Request {
     pub(super) session: u64,
     pub(super) operation: Operation,
     /// Whether the session holds something that it loses with its epoch.
-    pub(super) is_bound: bool,
+    pub(super) has_leader_state: bool,
     /// Notifications for the listeners on other members, if the request succeeds.
     pub notifications: Vec<PeerNotification>,
 }
@@ -30,7 +30,7 @@ impl Request {
 
     /// Reports whether the request takes the first locks of its session. If the epoch ends, the session repeats it.
     pub fn takes_first_locks(&self) -> bool {
-        self.takes_locks() && !self.is_bound
+        self.takes_locks() && !self.has_leader_state
     }
 
     /// Reports whether the request commits a transaction. Its future must not be dropped.
@@ -64,16 +64,16 @@ pub(crate) enum Operation {
     UnlockAll,
     /// Applies the changes of the transaction, if it has any, and releases its locks.
     Commit(Option<Box<Command>>),
-    NextValue(SequenceRules),
+    NextValue(SequenceOptions),
     GetSequence(ObjectId),
     SetSequence(ObjectId, SequenceState),
     /// Reserves ids for the new objects of a statement, from this one at least.
     ReserveObjectIds(ObjectId),
     Anchor,
     /// Calls [`pyralog_pyramid::Pyramid::read_latest`].
-    ReadLatest,
+    ScanLatestRecords,
     /// Calls [`pyralog_pyramid::Pyramid::prove_latest`].
-    ProveLatest(LeafIndex),
+    ProveLatestRecord(LeafIndex),
 }
 
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
@@ -97,7 +97,7 @@ impl Response {
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Output {
     Done,
-    Locks(LockReport),
+    Locks(LockResult),
     Value(i64),
     Sequence(Option<SequenceState>),
     ObjectId(ObjectId),
@@ -107,7 +107,7 @@ pub(crate) enum Output {
 
 /// Result of taking or releasing locks.
 #[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct LockReport {
+pub(crate) struct LockResult {
     /// Index of the request that has failed, with the cause.
     pub(super) failure: Option<(usize, LockError)>,
     pub(super) position: LockPosition,

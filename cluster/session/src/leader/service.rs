@@ -11,9 +11,9 @@ use pyralog_sql::query::StorageError;
 use pyralog_sql::{SqlError, SqlState};
 use tokio::sync::oneshot;
 use tokio::task::block_in_place;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
-use super::message::{LockReport, LockRequest, Operation, Output, Request, Response};
+use super::message::{LockRequest, LockResult, Operation, Output, Request, Response};
 use crate::database::{Database, OpenError};
 use crate::locks::{LockError, LockOwner, LockScope, LockTable, LockTarget};
 use crate::sequences::{Sequences, next_unused_id};
@@ -27,6 +27,8 @@ pub struct LeaderService {
     pub(super) locks: LockTable,
     sequences: Sequences,
     next_object: AtomicU32,
+    /// Time before which sessions of an earlier leader may still hold advisory locks.
+    advisory_locks_from: Option<Instant>,
     /// Sessions whose request waits. Dropping a sender cancels the request.
     waiting: Mutex<BTreeMap<LockOwner, oneshot::Sender<()>>>,
 }
@@ -36,9 +38,13 @@ pub struct LeaderService {
 pub struct LeadershipLost;
 
 impl LeaderService {
-    /// Creates the state for a database whose rows contain all commands of earlier leaders.
-    pub fn open(database: &Database) -> Result<Self, OpenError> {
-        Ok(Self::new(&database.partition_snapshot()?)?)
+    /// Creates the state for a database whose rows contain all commands of earlier leaders. Advisory locks wait
+    /// for `grace_period`, in which all sessions that got one from an earlier leader end.
+    pub fn open(database: &Database, grace_period: Duration) -> Result<Self, OpenError> {
+        Ok(Self {
+            advisory_locks_from: Some(Instant::now() + grace_period),
+            ..Self::new(&database.partition_snapshot()?)?
+        })
     }
 
     pub(crate) fn new(rows: &PartitionSnapshot) -> Result<Self, StorageError> {
@@ -46,6 +52,7 @@ impl LeaderService {
             locks: LockTable::default(),
             sequences: Sequences::default(),
             next_object: AtomicU32::new(next_unused_id(rows)?),
+            advisory_locks_from: None,
             waiting: Mutex::default(),
         })
     }
@@ -118,12 +125,16 @@ impl LeaderService {
                 applied?;
             }
             Operation::NextValue(rules) => {
-                return self.sequences.next(&rules, database).map(Output::Value);
+                return self
+                    .sequences
+                    .next(&rules, database)
+                    .await
+                    .map(Output::Value);
             }
             Operation::GetSequence(id) => {
-                return self.sequences.get(id, database).map(Output::Sequence);
+                return self.sequences.get(id, database).await.map(Output::Sequence);
             }
-            Operation::SetSequence(id, state) => self.sequences.set(id, state, database)?,
+            Operation::SetSequence(id, state) => self.sequences.set(id, state, database).await?,
             Operation::ReserveObjectIds(least) => {
                 let next = &self.next_object;
                 next.fetch_max(least.get(), Ordering::Relaxed);
@@ -134,10 +145,10 @@ impl LeaderService {
                 let anchored = self.cancelable(owner, database.anchor_requests().request());
                 anchored.await.ok_or_else(canceled)??;
             }
-            Operation::ReadLatest => {
+            Operation::ScanLatestRecords => {
                 return block_in_place(|| database.read_latest()).map(Output::IsComplete);
             }
-            Operation::ProveLatest(record) => {
+            Operation::ProveLatestRecord(record) => {
                 let bits = block_in_place(|| database.prove_latest(record))?;
                 return Ok(Output::Latest(bits.map(Box::new)));
             }
@@ -162,6 +173,12 @@ impl LeaderService {
                 return Ok(());
             };
             let locked = async {
+                if let (LockTarget::Advisory(_), Some(from)) =
+                    (&lock.target, self.advisory_locks_from)
+                    && Instant::now() < from
+                {
+                    sleep_until(from).await;
+                }
                 let target = lock.target.clone();
                 let locked = self
                     .locks
@@ -181,8 +198,8 @@ impl LeaderService {
     }
 
     fn report_locks(&self, owner: LockOwner, failure: Option<(usize, LockError)>) -> Output {
-        let (position, has_session_locks) = self.locks.held(owner);
-        Output::Locks(LockReport {
+        let (position, has_session_locks) = self.locks.summarize(owner);
+        Output::Locks(LockResult {
             failure,
             position,
             has_session_locks,

@@ -85,7 +85,7 @@ async fn transaction_returns_to_earlier_locks() {
     let table = LockTable::default();
     let owner = LockOwner::of_session(0, 1);
     try_lock(&table, 1, 0, LockStrength::Share).await.unwrap();
-    let position = table.held(owner).0;
+    let position = table.summarize(owner).0;
     for target in [0, 1, 0] {
         let locked = try_lock(&table, 1, target, LockStrength::Update);
         locked.await.unwrap();

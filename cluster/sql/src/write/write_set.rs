@@ -227,6 +227,11 @@ impl WriteSet {
         &self.origin
     }
 
+    /// Returns the memory that the changes take.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Reports whether the transaction has changed nothing that others can see.
     pub fn is_empty(&self) -> bool {
         let mut rows = permanent(&self.rows);

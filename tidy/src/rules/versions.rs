@@ -23,6 +23,7 @@ pub const SEVERAL_VERSIONS: &[(&str, &str)] = &[
     ("curve25519-dalek", "4 is for the Noise of libp2p"),
     ("getrandom", "0.3 is for the rand of jsonrpsee"),
     ("hmac", "0.12 is for the peer ids of Malachite's core"),
+    ("md-5", "0.10 is for the S3 client of object_store"),
     ("num-bigint", "0.5 is for the decimals of arrow"),
     ("rand_chacha", "0.9 is for the rand of jsonrpsee"),
     ("rand_core", "0.9 is for the rand of jsonrpsee"),

@@ -1,0 +1,164 @@
+//! The [`Archive`]: verified reads and writes of files.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Mutex, PoisonError};
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use bytes::Bytes;
+use pyralog_primitives::Hash;
+use pyralog_primitives::text::encode_hex;
+use pyralog_records::Schema;
+
+use crate::bucket::Bucket;
+use crate::error::{ArchiveError, Cause};
+use crate::folder;
+use crate::format::{ArchivedVersion, decode_file};
+use crate::location::{Location, Target};
+
+/// Number of bytes of the hash in the name of a file.
+const NAME_HASH_BYTES: usize = 8;
+
+/// Name, length and hash of a file. The database keeps them, so it need not trust the archive.
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct ArchiveFile {
+    location: Location,
+    /// Path below the location.
+    name: String,
+    length: u64,
+    /// BLAKE3 hash, as `b3sum` prints it.
+    hash: Hash,
+}
+
+impl ArchiveFile {
+    /// Describes a new file with versions of this schema. No other file of the database has its number.
+    pub fn new(location: &Location, schema: &Schema, number: u64, content: &[u8]) -> Self {
+        let hash = hash_content(content);
+        let table = schema.table.as_str().chars().enumerate();
+        let table = table.map(|(position, c)| match c {
+            '.' if position > 0 => c,
+            c if c.is_alphanumeric() => c,
+            _ => '_',
+        });
+        let table: String = table.collect();
+        let suffix = encode_hex(&hash.as_bytes()[..NAME_HASH_BYTES]);
+        Self {
+            location: location.clone(),
+            name: format!("{table}/{}-{number}-{suffix}.parquet", schema.table_id),
+            length: content.len() as u64,
+            hash,
+        }
+    }
+
+    /// Returns the location of the file.
+    pub const fn location(&self) -> &Location {
+        &self.location
+    }
+
+    fn error(&self, operation: &'static str, cause: Cause) -> ArchiveError {
+        ArchiveError {
+            operation,
+            path: self.to_string(),
+            cause,
+        }
+    }
+}
+
+impl fmt::Display for ArchiveFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.location, self.name)
+    }
+}
+
+fn hash_content(content: &[u8]) -> Hash {
+    Hash::new(*blake3::hash(content).as_bytes())
+}
+
+/// Client of folders and buckets.
+#[derive(Default)]
+pub struct Archive {
+    buckets: Mutex<BTreeMap<String, Bucket>>,
+}
+
+impl Archive {
+    /// Checks that a location can take files, and creates its folder. A location that `is_new` to the
+    /// database must contain no Parquet files: an erasure would not reach them.
+    pub fn prepare(&self, location: &Location, is_new: bool) -> Result<(), ArchiveError> {
+        let prepare = || {
+            let has_other_files = match location.target() {
+                Target::Folder(root) if is_new => {
+                    folder::create(root)?;
+                    folder::has_files(root)?
+                }
+                Target::Folder(root) => {
+                    std::fs::metadata(root)?;
+                    false
+                }
+                Target::Bucket { bucket, prefix } => {
+                    let bucket = self.bucket(bucket)?;
+                    bucket.clone().probe(prefix)?;
+                    is_new && bucket.has_files(prefix)?
+                }
+            };
+            (!has_other_files).then_some(()).ok_or(Cause::NotEmpty)
+        };
+        prepare().map_err(|cause| ArchiveError {
+            operation: "use the archive",
+            path: location.to_string(),
+            cause,
+        })
+    }
+
+    /// Writes a file durably.
+    pub fn write(&self, file: &ArchiveFile, content: Vec<u8>) -> Result<(), ArchiveError> {
+        let written = match file.location.target() {
+            Target::Folder(root) => folder::write(root, &file.name, &content),
+            Target::Bucket { bucket, prefix } => self
+                .bucket(bucket)
+                .and_then(|bucket| bucket.write(prefix, &file.name, content.into())),
+        };
+        written.map_err(|cause| file.error("write the archive file", cause))
+    }
+
+    /// Reads a file, checks its hash, and returns its versions.
+    pub fn read(
+        &self,
+        file: &ArchiveFile,
+        schema: &Schema,
+    ) -> Result<Vec<ArchivedVersion>, ArchiveError> {
+        let read = || {
+            let content = match file.location.target() {
+                Target::Folder(root) => folder::read(root, &file.name, file.length)?,
+                Target::Bucket { bucket, prefix } => {
+                    self.bucket(bucket)?.read(prefix, &file.name, file.length)?
+                }
+            };
+            if hash_content(&content) != file.hash {
+                return Err(Cause::Changed);
+            }
+            decode_file(schema, Bytes::from(content))
+        };
+        read().map_err(|cause| file.error("read the archive file", cause))
+    }
+
+    /// Deletes a file durably, if it exists.
+    pub fn delete(&self, file: &ArchiveFile) -> Result<(), ArchiveError> {
+        let deleted = match file.location.target() {
+            Target::Folder(root) => folder::delete(root, &file.name),
+            Target::Bucket { bucket, prefix } => self
+                .bucket(bucket)
+                .and_then(|bucket| bucket.delete(prefix, &file.name)),
+        };
+        deleted.map_err(|cause| file.error("delete the archive file", cause))
+    }
+
+    fn bucket(&self, name: &str) -> Result<Bucket, Cause> {
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(bucket) = buckets.get(name) {
+            return Ok(bucket.clone());
+        }
+        let bucket = Bucket::connect(name)?;
+        buckets.insert(name.to_owned(), bucket.clone());
+        Ok(bucket)
+    }
+}

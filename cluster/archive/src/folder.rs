@@ -1,0 +1,80 @@
+//! Archive in a folder of this machine.
+//!
+//! It does not use the file store of `object_store`, which does not sync, and leaves temporary files
+//! with unknown names after a crash.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::error::Cause;
+
+/// Creates the folder durably, unless it exists. Only its owner can read a new one.
+pub(crate) fn create(root: &Path) -> Result<(), Cause> {
+    let created = DirBuilder::new().mode(0o700).create(root);
+    let created = ignore(created, io::ErrorKind::AlreadyExists).and_then(|()| sync_parent(root));
+    created.map_err(|error| Cause::Storage(error.to_string()))
+}
+
+/// Reports whether the folder of any table contains a Parquet file.
+pub(crate) fn has_files(root: &Path) -> Result<bool, Cause> {
+    // Other entries, such as `lost+found`, cannot be listed.
+    let tables = fs::read_dir(root)?.flatten();
+    let files = tables.filter_map(|table| fs::read_dir(table.path()).ok());
+    let mut paths = files.flatten().flatten().map(|file| file.path());
+    Ok(paths.any(|path| path.extension().is_some_and(|kind| kind == "parquet")))
+}
+
+/// Writes a file durably. Other programs never see a part of it under its name.
+pub(crate) fn write(root: &Path, name: &str, content: &[u8]) -> Result<(), Cause> {
+    let path = root.join(name);
+    let table = path.parent().unwrap_or(root);
+    ignore(fs::create_dir(table), io::ErrorKind::AlreadyExists)?;
+    sync_parent(table)?;
+    let partial = partial_path(&path);
+    let mut file = File::create_new(&partial)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(&partial, &path)?;
+    Ok(sync_parent(&path)?)
+}
+
+/// Reads a file that must have this length.
+pub(crate) fn read(root: &Path, name: &str, length: u64) -> Result<Vec<u8>, Cause> {
+    let path = root.join(name);
+    // Before the file is opened, which would block for a pipe.
+    let metadata = fs::metadata(&path)?;
+    if !metadata.is_file() || metadata.len() != length {
+        return Err(Cause::Changed);
+    }
+    let mut content = Vec::new();
+    File::open(path)?.take(length).read_to_end(&mut content)?;
+    Ok(content)
+}
+
+/// Deletes a file durably, also one that was written in part or not at all.
+pub(crate) fn delete(root: &Path, name: &str) -> Result<(), Cause> {
+    // A missing archive may be on a disk that is not mounted, and still contain the file.
+    fs::metadata(root)?;
+    let path = root.join(name);
+    for path in [&partial_path(&path), &path] {
+        ignore(fs::remove_file(path), io::ErrorKind::NotFound)?;
+    }
+    Ok(ignore(sync_parent(&path), io::ErrorKind::NotFound)?)
+}
+
+fn partial_path(path: &Path) -> PathBuf {
+    path.with_extension("partial")
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    File::open(path.parent().unwrap_or(path))?.sync_all()
+}
+
+fn ignore(result: io::Result<()>, kind: io::ErrorKind) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == kind => Ok(()),
+        result => result,
+    }
+}

@@ -15,6 +15,7 @@ use pyralog_sql::command::Command;
 use pyralog_store::{Durability, ReadError};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
+use crate::archive::ArchiveGuard;
 use crate::commit_group::CommitGroup;
 use crate::error::{CommitError, Rejection};
 use crate::header::PartitionId;
@@ -42,6 +43,8 @@ pub(crate) struct Request {
     pub(crate) reply: oneshot::Sender<Result<Applied, CommitError>>,
     /// Share of the memory for queued commands.
     pub(crate) _memory: OwnedSemaphorePermit,
+    /// Held by an erasure until it is written.
+    pub(crate) archive: Option<ArchiveGuard>,
 }
 
 /// Command whose client waits until the group is durable.
@@ -49,6 +52,7 @@ struct Waiting {
     reply: oneshot::Sender<Result<Applied, CommitError>>,
     /// `None` if the group ended before the command was applied.
     result: Option<Result<Applied, Rejection>>,
+    _archive: Option<ArchiveGuard>,
 }
 
 /// Commands that arrive, and what is known about their clients.
@@ -113,7 +117,7 @@ pub(crate) fn run(shared: &Shared, requests: Receiver<Request>) {
         let mut waiting = Vec::new();
         let committed = commit_group(shared, first, &mut queue, &mut waiting);
         queue.is_shared = waiting.len() > 1;
-        for Waiting { reply, result } in waiting {
+        for Waiting { reply, result, .. } in waiting {
             let result = match (&committed, result) {
                 (Ok(()), Some(result)) => result.map_err(CommitError::Rejected),
                 (Err(error), _) => Err(error.clone()),
@@ -141,6 +145,7 @@ fn commit_group(
         waiting.push(Waiting {
             reply: request.reply,
             result: None,
+            _archive: request.archive,
         });
         let is_full = bytes >= GROUP_BYTES_MAX || request.command.has_erasure();
         if is_full {

@@ -18,7 +18,8 @@ use pyralog_store::{Cursor, ReadError, Rows, ScanKind, corrupt_row};
 
 use crate::error::SnapshotError;
 use crate::rows::{
-    Current, Deleted, History, HistoryKey, Log, LogKey, PartitionKey, StoredRow, ValueBytes,
+    Current, Deleted, History, HistoryKey, Log, LogKey, PartitionKey, RowHead, StoredRow,
+    ValueBytes,
 };
 use crate::snapshot::{KeyedRow, PartitionSnapshot, encode};
 use crate::storage::to_sql_row;
@@ -35,17 +36,17 @@ impl PartitionSnapshot {
     pub fn complete_version(&self, version: LeafCount) -> Result<LeafCount, SnapshotError> {
         self.check_version(version)?;
         let ends_transaction = |index: u64| {
-            let record = self.record(LeafIndex::new(index))?;
-            Ok::<_, ReadError>(record.is_none_or(|record| record.row().ends_transaction))
+            let record = self.record_head(LeafIndex::new(index))?;
+            Ok::<_, ReadError>(record.is_none_or(|record| record.ends_transaction))
         };
         let (oldest, asked) = (self.oldest_version(), version.get());
         if version == self.version() || asked == 0 || ends_transaction(asked - 1)? {
             return Ok(version);
         }
-        let Some(cut) = self.record(LeafIndex::new(asked))? else {
+        let Some(cut) = self.record_head(LeafIndex::new(asked))? else {
             return Ok(version);
         };
-        let transaction = cut.row().transaction;
+        let transaction = cut.transaction;
         let first = self.search(oldest.get()..asked, |row| row.transaction == transaction)?;
         if first == oldest.get() && first > 0 && !ends_transaction(first - 1)? {
             let asked = version;
@@ -56,14 +57,29 @@ impl PartitionSnapshot {
 
     /// Reads a record; `None` if its content is no longer retained.
     pub(crate) fn record(&self, index: LeafIndex) -> Result<Option<KeyedRow>, ReadError> {
-        let reader = self.reader();
+        let key = self.record_key(index)?;
+        key.map(|key| self.find_content(&self.reader(), index, key))
+            .transpose()
+    }
+
+    /// Like [`Self::record`], but reads only the head, which is never in the archive.
+    fn record_head(&self, index: LeafIndex) -> Result<Option<RowHead>, ReadError> {
+        let Some(key) = self.record_key(index)? else {
+            return Ok(None);
+        };
+        let (_, entry) = self.find_entry(&self.reader(), index, &key)?;
+        Ok(Some(
+            RowHead::read(&entry).expect("it was decoded when it was found"),
+        ))
+    }
+
+    fn record_key(&self, index: LeafIndex) -> Result<Option<Vec<u8>>, ReadError> {
         let key = LogKey {
             partition: self.id,
             index,
         };
-        let key = reader.get_required::<Log, _>(&key, |entry| Ok(entry.key.map(<[u8]>::to_vec)))?;
-        key.map(|key| self.find_content(&reader, index, key))
-            .transpose()
+        let reader = self.reader();
+        reader.get_required::<Log, _>(&key, |entry| Ok(entry.key.map(<[u8]>::to_vec)))
     }
 
     /// Returns the first retained record in a range for which a condition holds, or the end of the
@@ -71,7 +87,7 @@ impl PartitionSnapshot {
     fn search(
         &self,
         mut range: Range<u64>,
-        condition: impl Fn(&StoredRow<'_>) -> bool,
+        condition: impl Fn(&RowHead) -> bool,
     ) -> Result<u64, ReadError> {
         while range.start < range.end {
             let middle = range.start + (range.end - range.start) / 2;
@@ -81,8 +97,8 @@ impl PartitionSnapshot {
                 if probe == range.end {
                     break true;
                 }
-                if let Some(record) = self.record(LeafIndex::new(probe))? {
-                    break condition(&record.row());
+                if let Some(record) = self.record_head(LeafIndex::new(probe))? {
+                    break condition(&record);
                 }
                 probe += 1;
             };
@@ -153,13 +169,20 @@ impl PartitionSnapshot {
                 }
                 let is_retained =
                     found.replaced_by.get() >= oldest && found.key >= range.start.as_slice();
-                let entry = is_retained.then(|| KeyedRow::read(found.key, value));
-                entry.transpose().map(Some)
+                let entry = || (found.key.to_vec(), found.replaced_by, value.0.to_vec());
+                Ok(Some(is_retained.then(entry)))
             })?;
             match entry.flatten() {
                 None => return Ok(None),
                 Some(None) => cursor.next(),
-                Some(entry) => return Ok(entry),
+                Some(Some((key, replaced_by, entry))) => {
+                    let at = HistoryKey {
+                        partition: self.id,
+                        key: &key,
+                        replaced_by,
+                    };
+                    return self.read_replaced(&at, entry).map(Some);
+                }
             }
         }
     }
@@ -257,14 +280,14 @@ impl SqlHistory for PartitionSnapshot {
 
     fn version_at(&self, time: TimestampMs) -> Result<Option<LeafCount>, StorageError> {
         let oldest = self.oldest_version().get();
-        let is_later = |row: &StoredRow<'_>| row.time > time;
+        let is_later = |row: &RowHead| row.time > time;
         let found = self.search(oldest..self.version().get(), is_later);
         let found = found.map_err(StorageError::new)?;
         if found == oldest && oldest > 0 {
             // The previous record shows whether the oldest version already existed at this time.
-            let before = self.record(LeafIndex::new(oldest - 1));
+            let before = self.record_head(LeafIndex::new(oldest - 1));
             let before = before.map_err(StorageError::new)?;
-            if before.is_none_or(|before| is_later(&before.row())) {
+            if before.is_none_or(|before| is_later(&before)) {
                 return Ok(None);
             }
         }

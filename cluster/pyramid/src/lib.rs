@@ -23,7 +23,7 @@
 //!
 //! [`Pyramid::snapshot`] returns a snapshot of a partition, from which rows can be read as they are
 //! now or as they were at any [retained](Pyramid::prune) version. A *version* is a length of the
-//! record log.
+//! record log. Old versions of rows may be in an [archive](Pyramid::archive_history).
 //!
 //! Invariants:
 //! - a command is applied completely or not at all, and once, however often it is sent;
@@ -37,6 +37,7 @@
 //! The rows on disk are specified on the page "Partitions on disk" of the book.
 
 mod anchors;
+mod archive;
 mod commit_group;
 mod committer;
 mod erasure;
@@ -58,10 +59,12 @@ mod storage;
 mod tamper;
 mod verify;
 
+pub use archive::{ArchiveGuard, ArchivingError};
 pub use erasure::{ColumnErasure, ErasedColumns, Erasure};
 pub use error::{CommitError, MaintenanceError, OpenError, Rejection, SnapshotError};
 pub use header::{ClusterId, PartitionId};
 pub use latest_records::{LatestBits, commit_to_latest};
+pub use pyralog_archive::Location;
 pub use pyramid::{Applied, Pyramid};
 pub use replication::{CommandLog, LogError};
 pub use row_proof::{ProofScope, ProveError};

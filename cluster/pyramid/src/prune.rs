@@ -51,7 +51,10 @@ impl Pyramid {
     /// Deletes the content that the partition no longer retains.
     pub fn delete_unretained(&self, id: PartitionId) -> Result<(), MaintenanceError> {
         self.delete_expired_sessions(id)?;
-        while self.prune_step(id)? {}
+        let archive = self.lock_archive();
+        let oldest = self.recall_unretained(id)?;
+        while self.prune_step(id, oldest)? {}
+        drop(archive);
         let database = &self.shared.database;
         database.reclaim_space::<MaintenanceError>(&PRUNED_FAMILIES)
     }
@@ -71,14 +74,14 @@ impl Pyramid {
         Ok(self.shared.write(batch, durability, "pruning sessions")?)
     }
 
-    /// Deletes what some records replaced. Returns whether more may follow.
-    fn prune_step(&self, id: PartitionId) -> Result<bool, CommitError> {
+    /// Deletes what some records below `oldest` replaced. Returns whether more may follow.
+    fn prune_step(&self, id: PartitionId, oldest: LeafCount) -> Result<bool, CommitError> {
         let mut partitions = self.shared.partitions();
         let partition = partitions.get_mut(&id);
         let partition = partition.ok_or(Rejection::UnknownPartition(id))?;
         let mut header = partition.header.clone();
-        let (first, oldest) = (header.pruned_below.get(), header.oldest.get());
-        if first == oldest {
+        let (first, oldest) = (header.pruned_below.get(), oldest.get());
+        if first >= oldest {
             return Ok(false);
         }
         let end = oldest.min(first + PRUNE_BATCH_RECORDS);

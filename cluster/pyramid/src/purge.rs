@@ -83,7 +83,7 @@ impl Purge {
 }
 
 impl Pyramid {
-    /// Removes the content of erased rows from all files. Returns `false` if some of it may be left,
+    /// Removes the content of erased and archived rows from all files. Returns `false` if some of it may be left,
     /// because of a long query or a full disk; then a thread tries again.
     pub fn purge_erased(&self) -> Result<bool, StoreStopped> {
         purge(&self.shared)

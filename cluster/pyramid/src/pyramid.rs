@@ -16,6 +16,7 @@ use pyralog_store::{
 };
 use tokio::sync::{Semaphore, oneshot};
 
+use crate::archive::ArchiveState;
 use crate::committer::{self, Request};
 use crate::error::{CommitError, OpenError, SnapshotError};
 use crate::header::{ClusterId, Metadata, PartitionHeader, PartitionId};
@@ -64,6 +65,7 @@ pub(crate) struct Shared {
     schemas: RwLock<BTreeMap<PartitionId, Arc<Schemas>>>,
     latest: Mutex<LatestSnapshots>,
     pub(crate) purge: Purge,
+    pub(crate) archive: Arc<ArchiveState>,
 }
 
 /// Snapshots that all readers share until the next write.
@@ -102,7 +104,10 @@ impl Shared {
     }
 
     /// Returns a snapshot with all writes that have completed.
-    pub(crate) fn snapshot(&self, id: PartitionId) -> Result<PartitionSnapshot, SnapshotError> {
+    pub(crate) fn snapshot(
+        self: &Arc<Self>,
+        id: PartitionId,
+    ) -> Result<PartitionSnapshot, SnapshotError> {
         let mut latest = self.latest();
         // Counted before the snapshot is taken, which may contain more.
         let write_count = self.database.metadata().write_count();
@@ -197,6 +202,7 @@ impl Pyramid {
             purge: Purge::new(&partitions),
             partitions: Mutex::new(partitions),
             latest: Mutex::default(),
+            archive: Arc::default(),
         });
         let (requests, queue) = mpsc::sync_channel(QUEUE_COUNT_MAX as usize);
         let of_committer = Arc::clone(&shared);
@@ -277,6 +283,7 @@ impl Pyramid {
             let _shared = self.replication_lock.read().await;
             return self.replicate(&**log, &command).await;
         }
+        let archive = self.recall_erased(partition, &command).await?;
         // The minimum also limits the number of commands, so that the queue is never full.
         let least = QUEUE_KIBIBYTES_MAX / QUEUE_COUNT_MAX;
         let kibibytes = u32::try_from(length / 1024 + 1).unwrap_or(u32::MAX);
@@ -289,6 +296,7 @@ impl Pyramid {
             hash,
             bytes: length,
             reply,
+            archive,
             _memory: memory.await.map_err(|_| CommitError::Closed)?,
         };
         let requests = self.requests.as_ref().ok_or(CommitError::Closed)?;

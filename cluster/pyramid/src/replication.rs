@@ -221,14 +221,15 @@ impl Pyramid {
         Ok((self.shared).write(batch, Durability::Synced, "purging erased rows")?)
     }
 
-    /// Makes a copy of a replicated database independent: it changes by its own commands from now on.
+    /// Makes a copy of a database independent: it changes by its own commands from now on, and contains
+    /// the archived history itself.
     pub fn detach(&self) -> Result<(), MaintenanceError> {
         for id in self.partition_ids() {
             if !self.position(id).is_empty() {
                 self.set_position(id, &[])?;
             }
         }
-        Ok(())
+        self.detach_archive()
     }
 
     /// Makes everything durable that was applied before the call.

@@ -163,8 +163,52 @@ impl<'a> RowValue<'a> for ValueBytes<'a> {
 
 /// Format of a stored row: the complete content of its record.
 const COMPLETE: u8 = 0;
-/// Format of a row of which some columns were erased. Other formats are reserved.
-const PARTLY_ERASED: u8 = 1;
+/// Format of a row of which some columns were erased.
+pub(crate) const PARTLY_ERASED: u8 = 1;
+/// Format of a [stub](crate::archive::rows::Stub). Other formats are reserved.
+pub(crate) const ARCHIVED: u8 = 2;
+/// Length of the format and the head of a stored row.
+pub(crate) const HEAD_BYTES: usize = 2 + 5 * 8;
+
+/// Fields of a [`StoredRow`] that stay in the history when the version is archived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RowHead {
+    pub(crate) version: LeafIndex,
+    pub(crate) operation: Operation,
+    pub(crate) ends_transaction: bool,
+    pub(crate) schema: Option<LeafIndex>,
+    pub(crate) transaction: TransactionNumber,
+    pub(crate) time: TimestampMs,
+    previous: Option<LeafIndex>,
+}
+
+impl RowHead {
+    /// Reads the head of a row in any format.
+    #[inline]
+    pub(crate) fn read(row: &[u8]) -> Result<Self, RowError> {
+        let ([_, flags], rest) = row.split_first_chunk().ok_or(RowError::Length)?;
+        let operation = match flags & 0x7f {
+            0 => Operation::Insert,
+            1 => Operation::Update,
+            2 => Operation::Delete,
+            _ => return Err(RowError::Invalid),
+        };
+        let (version, rest) = split!(u64, rest);
+        let (schema, rest) = split!(u64, rest);
+        let (transaction, rest) = split!(u64, rest);
+        let (time, rest) = split!(u64, rest);
+        let (previous, _) = split!(u64, rest);
+        Ok(Self {
+            version: LeafIndex::new(version),
+            operation,
+            ends_transaction: flags >> 7 == 1,
+            schema: optional_index(schema),
+            transaction: TransactionNumber::new(transaction),
+            time: TimestampMs::new(time),
+            previous: optional_index(previous),
+        })
+    }
+}
 
 /// Version of a row as stored: the content of its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -230,19 +274,9 @@ impl<'a> RowValue<'a> for StoredRow<'a> {
     }
 
     fn read(row: &'a [u8]) -> Result<Self, RowError> {
-        let ([format, flags], rest) = row.split_first_chunk().ok_or(RowError::Length)?;
-        let operation = match flags & 0x7f {
-            0 => Operation::Insert,
-            1 => Operation::Update,
-            2 => Operation::Delete,
-            _ => return Err(RowError::Invalid),
-        };
-        let (version, rest) = split!(u64, rest);
-        let (schema, rest) = split!(u64, rest);
-        let (transaction, rest) = split!(u64, rest);
-        let (time, rest) = split!(u64, rest);
-        let (previous, rest) = split!(u64, rest);
-        let (salts, values) = match *format {
+        let head = RowHead::read(row)?;
+        let rest = &row[HEAD_BYTES..];
+        let (salts, values) = match row[0] {
             COMPLETE => {
                 let (secret, values) = rest.split_first_chunk().ok_or(RowError::Length)?;
                 (RecordSalts::Secret(RecordSecret::new(*secret)), values)
@@ -256,13 +290,13 @@ impl<'a> RowValue<'a> for StoredRow<'a> {
             _ => return Err(RowError::Invalid),
         };
         Ok(Self {
-            version: LeafIndex::new(version),
-            operation,
-            ends_transaction: flags >> 7 == 1,
-            schema: optional_index(schema),
-            transaction: TransactionNumber::new(transaction),
-            time: TimestampMs::new(time),
-            previous: optional_index(previous),
+            version: head.version,
+            operation: head.operation,
+            ends_transaction: head.ends_transaction,
+            schema: head.schema,
+            transaction: head.transaction,
+            time: head.time,
+            previous: head.previous,
             salts,
             values,
         })

@@ -6,7 +6,7 @@
 
 use std::cmp::Ordering;
 use std::ops::ControlFlow;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, Schema};
@@ -16,13 +16,14 @@ use pyralog_store::{
     Cursor, ReadError, Reader, RowError, RowKey, RowValue, ScanKind, Snapshot, corrupt_row,
 };
 
+use crate::archive::ArchiveState;
 use crate::erasure::ColumnEffect;
 use crate::error::SnapshotError;
 use crate::header::{PartitionHeader, PartitionId};
 use crate::pyramid::Shared;
 use crate::rows::{
     Current, Deleted, History, HistoryKey, IndexTarget, Log, LogKey, PartitionKey, Partitions,
-    StoredRow, ValueBytes,
+    RowHead, StoredRow, ValueBytes,
 };
 use crate::schemas::Schemas;
 
@@ -36,6 +37,9 @@ pub struct PartitionSnapshot {
     pub(crate) header: Arc<PartitionHeader>,
     last_leaf: Hash,
     schemas: Arc<Schemas>,
+    pub(crate) archive: Arc<ArchiveState>,
+    /// Source of the latest state, for versions that have left the archive since.
+    pub(crate) shared: Weak<Shared>,
 }
 
 /// Key and encoded value of a row.
@@ -95,7 +99,8 @@ struct EarlierRow {
 
 impl EarlierRow {
     fn read(key: &[u8], value: ValueBytes<'_>, version: LeafCount) -> Result<Self, RowError> {
-        let is_visible = is_visible(&StoredRow::read(value.0)?, version);
+        StoredRow::read(value.0)?;
+        let is_visible = is_visible(value.0, version)?;
         Ok(Self {
             key: key.to_vec(),
             value: is_visible.then(|| value.0.to_vec()),
@@ -109,7 +114,7 @@ impl EarlierRow {
 }
 
 impl PartitionSnapshot {
-    pub(crate) fn new(shared: &Shared, id: PartitionId) -> Result<Self, SnapshotError> {
+    pub(crate) fn new(shared: &Arc<Shared>, id: PartitionId) -> Result<Self, SnapshotError> {
         let (snapshot, _) = shared.database.snapshot()?;
         let header = snapshot.reader().get::<Partitions, _>(&id, Ok)?;
         let header = header.ok_or(SnapshotError::UnknownPartition(id))?;
@@ -123,6 +128,8 @@ impl PartitionSnapshot {
             header: Arc::new(header),
             last_leaf,
             schemas,
+            archive: Arc::clone(&shared.archive),
+            shared: Arc::downgrade(shared),
         })
     }
 
@@ -190,15 +197,37 @@ impl PartitionSnapshot {
     ) -> Result<Option<KeyedRow>, SnapshotError> {
         self.check_version(version)?;
         let reader = self.reader();
-        let replaced = self.find_replaced(&reader, key, version)?;
-        let row = match replaced {
-            Some(value) => {
-                let key = key.to_vec();
-                Some(KeyedRow { key, value })
-            }
-            None => self.get(key)?,
+        let Some((at, entry)) = self.find_replaced(&reader, key, version)? else {
+            let row = self.get(key)?;
+            return Ok(row.filter(|row| is_visible(&row.value, version) == Ok(true)));
         };
-        Ok(row.filter(|row| is_visible(&row.row(), version)))
+        Ok(self.read_replaced_at(&at, entry, version)?)
+    }
+
+    /// Returns the row for an entry of the history.
+    pub(crate) fn read_replaced(
+        &self,
+        at: &HistoryKey<'_>,
+        entry: Vec<u8>,
+    ) -> Result<KeyedRow, ReadError> {
+        let value = self.resolve(at, entry)?;
+        StoredRow::read(&value).map_err(|damage| corrupt_row::<History>(at, damage))?;
+        let key = at.key.to_vec();
+        Ok(KeyedRow { key, value })
+    }
+
+    /// Like [`Self::read_replaced`]; `None` if the row did not exist at a version.
+    fn read_replaced_at(
+        &self,
+        at: &HistoryKey<'_>,
+        entry: Vec<u8>,
+        version: LeafCount,
+    ) -> Result<Option<KeyedRow>, ReadError> {
+        let is_visible = is_visible(&entry, version);
+        let is_visible = is_visible.map_err(|damage| corrupt_row::<History>(at, damage))?;
+        is_visible
+            .then(|| self.read_replaced(at, entry))
+            .transpose()
     }
 
     pub(crate) fn check_version(&self, asked: LeafCount) -> Result<(), SnapshotError> {
@@ -235,7 +264,7 @@ impl PartitionSnapshot {
     fn erasure_effect(
         &self,
         key: &[u8],
-        row: &StoredRow<'_>,
+        row: &RowHead,
         erased: &ErasedContent,
     ) -> Result<ColumnEffect, RowError> {
         Ok(match erased {
@@ -252,12 +281,12 @@ impl PartitionSnapshot {
     fn row_records<T>(
         &self,
         key: &[u8],
-        take: impl Fn(&StoredRow<'_>) -> Result<T, RowError>,
+        take: impl Fn(&RowHead) -> Result<T, RowError>,
     ) -> Result<Vec<(LeafIndex, T)>, ReadError> {
         let reader = self.reader();
         let at = self.partition_key(key);
         let version = |value: ValueBytes<'_>| {
-            let row = StoredRow::read(value.0)?;
+            let row = RowHead::read(value.0)?;
             Ok((row.version, take(&row)?))
         };
         let mut records = Vec::new();
@@ -282,13 +311,13 @@ impl PartitionSnapshot {
         }
     }
 
-    /// Finds the first version of a row that a record at or above `version` replaced.
-    fn find_replaced(
+    /// Finds the entry of the first version of a row that a record at or above `version` replaced.
+    fn find_replaced<'k>(
         &self,
         reader: &Reader<'_>,
-        key: &[u8],
+        key: &'k [u8],
         version: LeafCount,
-    ) -> Result<Option<Vec<u8>>, ReadError> {
+    ) -> Result<Option<(HistoryKey<'k>, Vec<u8>)>, ReadError> {
         let start = HistoryKey {
             partition: self.id,
             key,
@@ -297,13 +326,13 @@ impl PartitionSnapshot {
         let cursor = reader.scan::<History>(&encode(&start), ScanKind::Cached);
         let found = cursor.row::<History, _>(|found, value| {
             let is_same = (found.partition, found.key) == (self.id, key);
-            Ok(is_same.then(|| value.0.to_vec()))
+            let at = HistoryKey {
+                replaced_by: found.replaced_by,
+                ..start
+            };
+            Ok(is_same.then(|| (at, value.0.to_vec())))
         })?;
-        let found = found.flatten();
-        if let Some(value) = &found {
-            check_row::<History>(&start, value)?;
-        }
-        Ok(found)
+        Ok(found.flatten())
     }
 
     /// Passes the rows from `start` up to `end`, exclusive, to `visit` in the order of their
@@ -503,9 +532,20 @@ impl PartitionSnapshot {
                 cursor.seek(&at(version.get()));
             }
             let entry = cursor
-                .row::<History, _>(|found, value| EarlierRow::read(found.key, value, version))?;
+                .row::<History, _>(|found, value| Ok((found.replaced_by, value.0.to_vec())))?;
             leave_row(cursor);
-            return Ok(entry);
+            let Some((replaced_by, entry)) = entry else {
+                return Ok(None);
+            };
+            let found = HistoryKey {
+                partition: self.id,
+                key: &key,
+                replaced_by,
+            };
+            let value = self
+                .read_replaced_at(&found, entry, version)?
+                .map(|row| row.value);
+            return Ok(Some(EarlierRow { key, value }));
         }
     }
 
@@ -537,24 +577,38 @@ impl PartitionSnapshot {
         Ok(changes)
     }
 
-    /// Finds the content of a record: among the current rows, the deleted ones, or the history.
+    /// Returns the content of a record.
     pub(crate) fn find_content(
         &self,
         reader: &Reader<'_>,
         index: LeafIndex,
         key: Vec<u8>,
     ) -> Result<KeyedRow, ReadError> {
-        let at = self.partition_key(&key);
-        let mut found = read_row::<Current>(reader, at)?;
-        let is_it = |value: &Vec<u8>| StoredRow::read(value).is_ok_and(|row| row.version == index);
-        if !found.as_ref().is_some_and(is_it) {
-            found = read_row::<Deleted>(reader, at)?;
+        match self.find_entry(reader, index, &key)? {
+            (Some(at), entry) => self.read_replaced(&at, entry),
+            (None, value) => Ok(KeyedRow { key, value }),
         }
-        if !found.as_ref().is_some_and(is_it) {
-            found = self.find_replaced(reader, &key, LeafCount::new(index.get() + 1))?;
+    }
+
+    /// Finds the entry of a record: among the current rows, the deleted ones, or, with its key, in the
+    /// history. It has a valid head.
+    pub(crate) fn find_entry<'k>(
+        &self,
+        reader: &Reader<'_>,
+        index: LeafIndex,
+        key: &'k [u8],
+    ) -> Result<(Option<HistoryKey<'k>>, Vec<u8>), ReadError> {
+        let at = self.partition_key(key);
+        let is_it = |value: &Vec<u8>| RowHead::read(value).is_ok_and(|row| row.version == index);
+        if let Some(value) = read_row::<Current>(reader, at)?.filter(is_it) {
+            return Ok((None, value));
         }
-        if let Some(value) = found.filter(is_it) {
-            return Ok(KeyedRow { key, value });
+        if let Some(value) = read_row::<Deleted>(reader, at)?.filter(is_it) {
+            return Ok((None, value));
+        }
+        let replaced = self.find_replaced(reader, key, LeafCount::new(index.get() + 1))?;
+        if let Some((at, entry)) = replaced.filter(|(_, entry)| is_it(entry)) {
+            return Ok((Some(at), entry));
         }
         let key = LogKey {
             partition: self.id,
@@ -580,8 +634,9 @@ fn read_last_leaf(
     reader.get_required::<Log, _>(&key, |entry| Ok(entry.leaf))
 }
 
-fn is_visible(row: &StoredRow<'_>, version: LeafCount) -> bool {
-    row.version.get() < version.get() && row.operation != Operation::Delete
+fn is_visible(stored: &[u8], version: LeafCount) -> Result<bool, RowError> {
+    let row = RowHead::read(stored)?;
+    Ok(row.version.get() < version.get() && row.operation != Operation::Delete)
 }
 
 pub(crate) fn encode<'a>(key: &impl RowKey<'a>) -> Vec<u8> {
@@ -599,13 +654,4 @@ where
         StoredRow::read(value.0)?;
         Ok(value.0.to_vec())
     })
-}
-
-fn check_row<R>(key: &R::Key<'_>, value: &[u8]) -> Result<(), ReadError>
-where
-    R: pyralog_store::Rows,
-{
-    let checked = StoredRow::read(value);
-    let checked = checked.map_err(|damage| corrupt_row::<R>(key, damage));
-    checked.map(|_| ())
 }

@@ -24,6 +24,7 @@ use self::record_sum::RecordHasher;
 pub use self::report::{
     AuditProblem, AuditReport, ErasedRows, LateAnchor, PartitionSummary, VerifyError,
 };
+use crate::archive::ArchiveState;
 use crate::header::{PartitionHeader, PartitionId};
 use crate::pyramid::{Pyramid, load_schemas};
 use crate::rows::Partitions;
@@ -89,6 +90,7 @@ impl Pyramid {
                     schemas: &load_schemas(reader, cluster, id)?,
                     anchors: anchors.get(&id).map_or(&[], Vec::as_slice),
                     hasher: &hasher,
+                    archive: &self.shared.archive,
                 };
                 let report = partition.check(&mut |problem| on_problem(id, problem))?;
                 reports.insert(id, report);
@@ -114,6 +116,7 @@ struct PartitionData<'a> {
     schemas: &'a Schemas,
     anchors: &'a [Anchor],
     hasher: &'a RecordHasher,
+    archive: &'a ArchiveState,
 }
 
 impl<'a> PartitionData<'a> {

@@ -36,6 +36,12 @@ pub enum ReadError {
         /// Cause.
         damage: RowError,
     },
+    /// The content of a row is in an archive, which has failed.
+    #[error("{cause}")]
+    Archive {
+        /// Cause with the name of the file, and the remedy.
+        cause: String,
+    },
 }
 
 /// Error of a store that stopped writing after a failed write. The operator must fix the

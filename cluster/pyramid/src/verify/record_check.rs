@@ -12,6 +12,7 @@ use super::log_check::CheckedLog;
 use super::record_sum::RecordSum;
 use super::report::{AuditProblem, ErasedRows, LateAnchor, PartitionSummary, VerifyError};
 use super::{OnProblem, PartitionData};
+use crate::archive::rows::{FileState, Stub, list_files};
 use crate::header::PartitionId;
 use crate::rows::{
     Current, Deleted, History, HistoryKey, IndexTarget, Log, LogEntry, LogKey, PartitionKey,
@@ -47,8 +48,8 @@ pub(super) struct CheckedRows<'a> {
 /// Entry of a family.
 enum Entry<'v> {
     Row(StoredRow<'v>),
-    /// Valid index entry.
-    Index,
+    /// Valid index entry, or a stub, which is checked with its file.
+    Skipped,
     /// Index entry without its row, whose key this is.
     WrongIndex(Vec<u8>),
 }
@@ -115,7 +116,7 @@ impl<'a> PartitionData<'a> {
                 key: &row,
             };
             match reader.get::<Current, _>(&target, |_| Ok(())) {
-                Ok(Some(())) => Ok(Entry::Index),
+                Ok(Some(())) => Ok(Entry::Skipped),
                 // An unreadable row is found again when its turn comes.
                 Ok(None) | Err(_) => Ok(Entry::WrongIndex(row)),
             }
@@ -128,10 +129,16 @@ impl<'a> PartitionData<'a> {
                 Operation::Insert | Operation::Update => Err(RowError::Invalid),
             }
         })?;
+        let mut stub_count = 0;
         check.check_family::<History>(|_: HistoryKey<'_>, row| {
             summary.earlier_versions += 1;
+            if Stub::find(row.0)?.is_some() {
+                stub_count += 1;
+                return Ok(Entry::Skipped);
+            }
             Ok(Entry::Row(StoredRow::read(row.0)?))
         })?;
+        check.check_archive(stub_count)?;
         check.finish_batch()?;
         let erasures = check.check_order(&log.missing)?;
         if check.count != log.with_content {
@@ -165,68 +172,98 @@ impl RecordCheck<'_, '_> {
             .reader
             .scan::<R>(&id.get().to_be_bytes(), ScanKind::Bulk);
         loop {
-            let mut problem = None;
-            let mut checked = None;
-            let found = &mut self.records_found;
-            let (schemas, batch) = (self.data.schemas, &mut self.batch);
-            let (records, keys) = (&mut self.records, &mut self.keys);
-            let has_row = cursor.row::<R, _>(|key, value| {
-                if key.partition() != id {
-                    return Ok(false);
-                }
-                let row_key = key.row_key();
-                let check = || {
-                    let row = match read(key, value)? {
-                        Entry::Row(row) => row,
-                        Entry::Index => return Ok(()),
-                        Entry::WrongIndex(row) => {
-                            problem = Some((row, None));
-                            return Ok(());
-                        }
-                    };
-                    let schema = schemas.get(row_key, row.schema)?;
-                    let values = schema.schema.check_values(row.values);
-                    values.map_err(|_| RowError::Invalid)?;
-                    if !schema.key.matches(row_key, row.values) {
-                        return Err(RowError::Invalid);
-                    }
-                    batch.push(&schema.schema, &row.to_content(schema));
-                    let columns = found.check_columns(&schema.schema, &row)?;
-                    found.add(R::FAMILY == History::FAMILY, row_key, &row);
-                    let start = keys.len();
-                    keys.extend_from_slice(row_key);
-                    records.push(PendingRecord {
-                        index: row.version,
-                        previous: row.previous,
-                        key: start..keys.len(),
-                    });
-                    checked = Some((row.version, row.time, columns));
-                    Ok(())
-                };
-                if let Err(cause) = check() {
-                    problem = Some((row_key.to_vec(), Some(cause)));
-                }
-                Ok(true)
+            let checked = cursor.row::<R, _>(|key, value| {
+                let (is_ours, row_key) = (key.partition() == id, key.row_key());
+                let is_history = R::FAMILY == History::FAMILY;
+                Ok(is_ours.then(|| self.check_entry(is_history, row_key, read(key, value))))
             })?;
-            if let Some((key, cause)) = problem {
-                let row = self.data.row_name(&key);
-                (self.on_problem)(match cause {
-                    Some(cause) => AuditProblem::UnreadableRow { row, cause },
-                    None => AuditProblem::IndexEntry { row },
-                })?;
-            }
-            if let Some((record, time, columns)) = checked {
-                self.report_columns(record, columns)?;
-                self.check_time(record, time)?;
-            }
-            if has_row != Some(true) {
+            let Some(checked) = checked.flatten() else {
                 return Ok(());
-            }
-            if self.records.len() == BATCH_RECORDS {
-                self.finish_batch()?;
-            }
+            };
+            checked?;
             cursor.next();
         }
+    }
+
+    /// Checks the versions in all files of the archive. Each must have one of the stubs.
+    fn check_archive(&mut self, stub_count: u64) -> Result<(), VerifyError> {
+        let data = self.data;
+        let mut found = 0;
+        for (key, entry) in list_files(data.reader, data.id)? {
+            if entry.state == FileState::Unreferenced {
+                continue;
+            }
+            let check = |at: HistoryKey<'_>, stored: &[u8]| {
+                found += 1;
+                self.check_entry(true, at.key, StoredRow::read(stored).map(Entry::Row))
+            };
+            (data.archive).visit_file((data.reader, data.schemas), (key, &entry), check)?;
+        }
+        if found != stub_count {
+            let expected = stub_count;
+            (self.on_problem)(AuditProblem::Count { expected, found })?;
+        }
+        Ok(())
+    }
+
+    /// Checks an entry of a family, and reports its problems.
+    fn check_entry(
+        &mut self,
+        is_history: bool,
+        key: &[u8],
+        entry: Result<Entry<'_>, RowError>,
+    ) -> Result<(), VerifyError> {
+        let added = match entry {
+            Ok(Entry::Row(row)) => self
+                .add_row(is_history, key, &row)
+                .map(|check| (row, check)),
+            Ok(Entry::Skipped) => return Ok(()),
+            Ok(Entry::WrongIndex(target)) => {
+                let row = self.data.row_name(&target);
+                return (self.on_problem)(AuditProblem::IndexEntry { row });
+            }
+            Err(cause) => Err(cause),
+        };
+        match added {
+            Ok((row, columns)) => {
+                self.report_columns(row.version, columns)?;
+                self.check_time(row.version, row.time)?;
+            }
+            Err(cause) => {
+                let row = self.data.row_name(key);
+                (self.on_problem)(AuditProblem::UnreadableRow { row, cause })?;
+            }
+        }
+        if self.records.len() == BATCH_RECORDS {
+            self.finish_batch()?;
+        }
+        Ok(())
+    }
+
+    /// Checks a row against its schema, and adds it to the batch.
+    fn add_row(
+        &mut self,
+        is_history: bool,
+        key: &[u8],
+        row: &StoredRow<'_>,
+    ) -> Result<ColumnCheck, RowError> {
+        let schema = self.data.schemas.get(key, row.schema)?;
+        let values = schema.schema.check_values(row.values);
+        values.map_err(|_| RowError::Invalid)?;
+        if !schema.key.matches(key, row.values) {
+            return Err(RowError::Invalid);
+        }
+        self.batch.push(&schema.schema, &row.to_content(schema));
+        let columns = self.records_found.check_columns(&schema.schema, row)?;
+        self.records_found.add(is_history, key, row);
+        let start = self.keys.len();
+        self.keys.extend_from_slice(key);
+        self.records.push(PendingRecord {
+            index: row.version,
+            previous: row.previous,
+            key: start..self.keys.len(),
+        });
+        Ok(columns)
     }
 
     /// Compares the places of the rows with the order of their records, and checks that erased content is

@@ -7,6 +7,7 @@
 )]
 
 mod anchors;
+mod archive;
 mod chain;
 mod crashes;
 mod errors;

@@ -17,7 +17,12 @@ fn command_count() -> u64 {
 }
 
 /// Commits many commands at once, as concurrent sessions do, so that they share groups.
-fn run(pyramid: &Pyramid, id: pyralog_pyramid::PartitionId, model: &mut Model, count: u64) {
+pub(crate) fn run(
+    pyramid: &Pyramid,
+    id: pyralog_pyramid::PartitionId,
+    model: &mut Model,
+    count: u64,
+) {
     model.read_version = pyramid.snapshot(id).unwrap().read_version();
     let mut expected = Vec::new();
     let commits = (0..count).map(|_| {

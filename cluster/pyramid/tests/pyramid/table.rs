@@ -521,7 +521,7 @@ fn changed(key: &Key, found: Option<u64>) -> Rejection {
 }
 
 /// Returns the key range of an index of the table.
-fn range(index: u32) -> (Vec<u8>, Vec<u8>) {
+pub(crate) fn range(index: u32) -> (Vec<u8>, Vec<u8>) {
     let start = key(index, &[]).as_bytes().to_vec();
     let end = prefix_end(&start).unwrap();
     (start, end)

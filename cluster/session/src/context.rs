@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use pyralog_catalog::SystemTables;
@@ -34,6 +35,8 @@ pub(crate) struct Client {
     pub(crate) process_id: i32,
     pub(crate) interrupt: Interrupt,
     pub(crate) leader: Arc<LeaderClient>,
+    /// Set from `archive_history` until the next commit.
+    pub(crate) has_archived: AtomicBool,
 }
 
 impl Client {
@@ -407,6 +410,7 @@ impl SystemCatalog for Context<'_> {
                 return Ok(void());
             }
             "anchor" => return self.anchor(),
+            "archive_history" => return self.archive_history(arguments),
             "backup" => return self.back_up(arguments),
             "tree_head" => return self.tree_head(arguments),
             "prove" => return self.prove(arguments),

@@ -90,7 +90,7 @@ pub enum AcceptClockError {
 }
 
 /// Partition with all tables of the database.
-const PARTITION: PartitionId = PartitionId::new(0);
+pub(crate) const PARTITION: PartitionId = PartitionId::new(0);
 
 /// Directory with all rows, in that of the database.
 pub const ROWS: &str = "rows";
@@ -408,6 +408,10 @@ impl Database {
         self.0.pyramid.snapshot(PARTITION)
     }
 
+    pub(crate) fn pyramid(&self) -> &Pyramid {
+        &self.0.pyramid
+    }
+
     /// Copies all rows to a new directory, like `pyralog db backup`. Returns the number of records.
     pub(crate) fn back_up(&self, dir: &Path) -> Result<LeafCount, SqlError> {
         let own = self.0.spill_dir.parent().map(Path::canonicalize);
@@ -434,6 +438,8 @@ impl Database {
     }
 
     fn copy_rows(&self, dir: &Path) -> Result<LeafCount, SqlError> {
+        // The copy reads the archive, from which an erasure would delete files.
+        let _guard = self.0.pyramid.lock_archive();
         self.0.pyramid.checkpoint(dir).map_err(read_error)?;
         let copy = Pyramid::open_existing(dir, Options::default()).map_err(read_error)?;
         copy.detach().map_err(read_error)?;

@@ -46,6 +46,7 @@
 
 mod activity;
 mod anchoring;
+mod archive;
 mod block;
 mod commands;
 mod context;

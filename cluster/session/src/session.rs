@@ -194,6 +194,7 @@ impl ClientSession {
                 database,
                 process_id: login.process_id,
                 interrupt,
+                has_archived: false.into(),
             },
             settings,
             transaction: None,
@@ -646,6 +647,7 @@ impl ClientSession {
         if has_erased && self.catch_up().await.is_ok() {
             self.client.database.purge_erased();
         }
+        self.client.reclaim_archived_space();
         committed
     }
 

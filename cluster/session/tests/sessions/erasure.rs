@@ -96,7 +96,7 @@ async fn rows_from_before_a_change_of_the_key_type_are_erased() {
     server.stop().await;
 }
 
-fn contains(dir: &Path, word: &[u8]) -> bool {
+pub(crate) fn contains(dir: &Path, word: &[u8]) -> bool {
     std::fs::read_dir(dir).unwrap().any(|entry| {
         let path = entry.unwrap().path();
         if path.is_dir() {

@@ -65,6 +65,7 @@ pub(super) fn is_system_function(name: &str) -> bool {
     const NAMES: &[&str] = &[
         "acldefault",
         "anchor",
+        "archive_history",
         "backup",
         "col_description",
         "current_database",

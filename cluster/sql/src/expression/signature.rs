@@ -19,6 +19,8 @@ const MORE_SIGNATURES: &str = "\
 function _pg_expandarray(anyarray) setof (x anyelement,n int4) i
 function current_version() int8 s
 function anchor() int8 v
+function archive_history(text,int8) int8 v
+function archive_history(text,timestamptz) int8 v
 function backup(text) int8 v
 function prove(int8) bytea v
 function prove(int8,_text) bytea v nullable

@@ -119,9 +119,8 @@ fn copy(args: &CopyDatabase, console: &Console, done: &str) -> Result<(), CliErr
         path: args.to.clone(),
         source,
     })?;
-    pyramid.checkpoint(&args.to.join(ROWS))?;
+    pyramid.back_up::<CliError>(&args.to.join(ROWS))?;
     let copy = open(&args.to)?;
-    copy.detach()?;
     let summaries = copy.verify()?;
     print_verified(&summaries, console)?;
     console.info(done);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::{Component, Path};
 use std::sync::{Mutex, PoisonError};
 
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -18,6 +19,10 @@ use crate::location::{Location, Target};
 
 /// Number of bytes of the hash in the name of a file.
 const NAME_HASH_BYTES: usize = 8;
+
+/// Maximum length of a file. Too low: files with very long versions cannot be read. Too high: the database of
+/// someone else takes much memory from its auditor.
+const FILE_BYTES_MAX: u64 = 512 << 20;
 
 /// Name, length and hash of a file. The database keeps them, so it need not trust the archive.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -55,6 +60,21 @@ impl ArchiveFile {
         &self.location
     }
 
+    /// Checks the name and the length, which are untrusted in the database of someone else.
+    fn validate(&self) -> Result<(), Cause> {
+        let path = Path::new(&self.name);
+        let is_below = path
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)));
+        let is_parquet = path.extension().is_some_and(|kind| kind == "parquet");
+        if is_below && is_parquet && self.length <= FILE_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Cause::Format(
+            "the database lists an invalid name or length".to_owned(),
+        ))
+    }
+
     fn error(&self, operation: &'static str, cause: Cause) -> ArchiveError {
         ArchiveError {
             operation,
@@ -88,10 +108,14 @@ impl Archive {
             let has_other_files = match location.target() {
                 Target::Folder(root) if is_new => {
                     folder::create(root)?;
-                    folder::has_files(root)?
+                    let has_files = folder::has_files(root)?;
+                    if !has_files {
+                        folder::mark(root)?;
+                    }
+                    has_files
                 }
                 Target::Folder(root) => {
-                    std::fs::metadata(root)?;
+                    folder::check_mounted(root)?;
                     false
                 }
                 Target::Bucket { bucket, prefix } => {
@@ -127,6 +151,7 @@ impl Archive {
         schema: &Schema,
     ) -> Result<Vec<ArchivedVersion>, ArchiveError> {
         let read = || {
+            file.validate()?;
             let content = match file.location.target() {
                 Target::Folder(root) => folder::read(root, &file.name, file.length)?,
                 Target::Bucket { bucket, prefix } => {
@@ -143,12 +168,12 @@ impl Archive {
 
     /// Deletes a file durably, if it exists.
     pub fn delete(&self, file: &ArchiveFile) -> Result<(), ArchiveError> {
-        let deleted = match file.location.target() {
+        let deleted = file.validate().and_then(|()| match file.location.target() {
             Target::Folder(root) => folder::delete(root, &file.name),
             Target::Bucket { bucket, prefix } => self
                 .bucket(bucket)
                 .and_then(|bucket| bucket.delete(prefix, &file.name)),
-        };
+        });
         deleted.map_err(|cause| file.error("delete the archive file", cause))
     }
 

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::folder::MARKER;
+
 /// Error of an operation on the archive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot {operation} {path}: {cause}")]
@@ -25,10 +27,15 @@ pub enum Cause {
     Changed,
     /// A location that the database has not used before contains Parquet files.
     #[error(
-        "it contains Parquet files that do not belong to this database; delete them, or choose \
-         another location"
+        "it contains Parquet files that this database has not written there; choose another location"
     )]
     NotEmpty,
+    /// The folder lacks the marker of an archive.
+    #[error(
+        "the folder has no file {MARKER}; mount its disk, or if it is gone for good, create the folder with an \
+         empty file of this name"
+    )]
+    NotMounted,
     /// The bucket keeps deleted objects.
     #[error(
         "the bucket has versioning, so erased rows would stay in it; choose a bucket without \

@@ -10,6 +10,24 @@ use std::path::{Path, PathBuf};
 
 use crate::error::Cause;
 
+/// Empty file in each archive. It tells the archive from the mount point of a disk that is not mounted.
+pub(crate) const MARKER: &str = ".pyralog-archive";
+
+/// Fails unless the folder is an archive.
+pub(crate) fn check_mounted(root: &Path) -> Result<(), Cause> {
+    match fs::metadata(root.join(MARKER)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(Cause::NotMounted),
+        found => Ok(found.map(drop)?),
+    }
+}
+
+/// Marks a folder as an archive, durably.
+pub(crate) fn mark(root: &Path) -> Result<(), Cause> {
+    let marker = root.join(MARKER);
+    File::create(&marker)?;
+    Ok(sync_parent(&marker)?)
+}
+
 /// Creates the folder durably, unless it exists. Only its owner can read a new one.
 pub(crate) fn create(root: &Path) -> Result<(), Cause> {
     let created = DirBuilder::new().mode(0o700).create(root);
@@ -28,6 +46,7 @@ pub(crate) fn has_files(root: &Path) -> Result<bool, Cause> {
 
 /// Writes a file durably. Other programs never see a part of it under its name.
 pub(crate) fn write(root: &Path, name: &str, content: &[u8]) -> Result<(), Cause> {
+    check_mounted(root)?;
     let path = root.join(name);
     let table = path.parent().unwrap_or(root);
     ignore(fs::create_dir(table), io::ErrorKind::AlreadyExists)?;
@@ -55,8 +74,7 @@ pub(crate) fn read(root: &Path, name: &str, length: u64) -> Result<Vec<u8>, Caus
 
 /// Deletes a file durably, also one that was written in part or not at all.
 pub(crate) fn delete(root: &Path, name: &str) -> Result<(), Cause> {
-    // A missing archive may be on a disk that is not mounted, and still contain the file.
-    fs::metadata(root)?;
+    check_mounted(root)?;
     let path = root.join(name);
     for path in [&partial_path(&path), &path] {
         ignore(fs::remove_file(path), io::ErrorKind::NotFound)?;

@@ -21,7 +21,7 @@ use crate::column::{ColumnKind, Value, read_column, write_column};
 use crate::error::Cause;
 
 /// Columns after those of the table.
-const OWN_COLUMNS: [(&str, ColumnKind<'static>); 7] = [
+const SYSTEM_COLUMNS: [(&str, ColumnKind<'static>); 7] = [
     ("_operation", ColumnKind::Text),
     ("_changed_at", ColumnKind::Timestamp { is_utc: true }),
     ("_transaction", ColumnKind::Int64),
@@ -78,7 +78,7 @@ fn parquet_schema(schema: &Schema) -> Result<Type, Cause> {
     for (column, kind) in table_columns(schema).zip(column_kinds(schema)) {
         fields.push(Arc::new(kind.to_field(column.name.as_str())?));
     }
-    for (name, kind) in OWN_COLUMNS {
+    for (name, kind) in SYSTEM_COLUMNS {
         let mut name = name.to_owned();
         while table_columns(schema).any(|column| column.name.as_str() == name) {
             name.push('_');
@@ -92,7 +92,7 @@ fn parquet_schema(schema: &Schema) -> Result<Type, Cause> {
 /// Encodes versions that have this schema as a Parquet file.
 pub fn encode_file(schema: &Schema, versions: &[ArchivedVersion]) -> Result<Vec<u8>, Cause> {
     let kinds: Vec<_> = column_kinds(schema).collect();
-    let mut columns: Vec<Vec<Value<'_>>> = vec![Vec::new(); kinds.len() + OWN_COLUMNS.len()];
+    let mut columns: Vec<Vec<Value<'_>>> = vec![Vec::new(); kinds.len() + SYSTEM_COLUMNS.len()];
     for version in versions {
         schema.check_values(&version.values)?;
         let (mut cells, mut has_cells) = (Vec::new(), false);
@@ -107,7 +107,7 @@ pub fn encode_file(schema: &Schema, versions: &[ArchivedVersion]) -> Result<Vec<
             column.push(value);
         }
         let number = |number: u64| Some(number.to_le_bytes().to_vec().into());
-        let own: [Value<'_>; OWN_COLUMNS.len()] = [
+        let own: [Value<'_>; SYSTEM_COLUMNS.len()] = [
             Some(operation_name(version.operation).into()),
             number(version.time.get().saturating_mul(1_000)),
             number(version.transaction.get()),
@@ -134,6 +134,9 @@ pub fn encode_file(schema: &Schema, versions: &[ArchivedVersion]) -> Result<Vec<
     Ok(file.into_inner()?)
 }
 
+/// Maximum number of versions in a file. Too low: small files. Too high: decoding one takes much memory.
+pub const VERSION_COUNT_MAX: usize = 1 << 20;
+
 /// Decodes a file whose hash is verified.
 pub(crate) fn decode_file(schema: &Schema, content: Bytes) -> Result<Vec<ArchivedVersion>, Cause> {
     let invalid = || Cause::Format("the columns are not those of the table".to_owned());
@@ -143,11 +146,14 @@ pub(crate) fn decode_file(schema: &Schema, content: Bytes) -> Result<Vec<Archive
         return Err(invalid());
     }
     let group = file.get_row_group(0)?;
-    if group.num_columns() != column_count + OWN_COLUMNS.len() {
+    if group.num_columns() != column_count + SYSTEM_COLUMNS.len() {
         return Err(invalid());
     }
     let count = usize::try_from(group.metadata().num_rows()).map_err(|_| invalid())?;
-    let mut own: [Vec<Vec<u8>>; OWN_COLUMNS.len()] = Default::default();
+    if count > VERSION_COUNT_MAX {
+        return Err(Cause::Format(format!("it has {count} rows")));
+    }
+    let mut own: [Vec<Vec<u8>>; SYSTEM_COLUMNS.len()] = Default::default();
     for (values, index) in own.iter_mut().zip(column_count..) {
         read_column(group.get_column_reader(index)?, count, &mut |_, value| {
             values.push(value.unwrap_or_default().to_vec());

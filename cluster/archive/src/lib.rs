@@ -24,5 +24,5 @@ mod location;
 
 pub use archive::{Archive, ArchiveFile};
 pub use error::{ArchiveError, Cause};
-pub use format::{ArchivedVersion, encode_file};
+pub use format::{ArchivedVersion, VERSION_COUNT_MAX, encode_file};
 pub use location::{InvalidLocation, Location};

@@ -30,6 +30,14 @@ pub(crate) enum Target<'a> {
 }
 
 impl Location {
+    /// Returns the path if the location is a folder.
+    pub fn folder(&self) -> Option<&Path> {
+        match self.target() {
+            Target::Folder(root) => Some(root),
+            Target::Bucket { .. } => None,
+        }
+    }
+
     pub(crate) fn target(&self) -> Target<'_> {
         match self.0.strip_prefix(S3_SCHEME) {
             Some(rest) => {

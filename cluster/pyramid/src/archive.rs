@@ -33,7 +33,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use futures::executor::block_on;
-use pyralog_archive::{Archive, ArchiveFile, ArchivedVersion, Cause, Location, encode_file};
+use pyralog_archive::{
+    Archive, ArchiveFile, ArchivedVersion, Cause, Location, VERSION_COUNT_MAX, encode_file,
+};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_sql::command::TableId;
 use pyralog_store::{
@@ -57,7 +59,7 @@ const FILE_CONTENT_BYTES_MAX: usize = 4 * 1024 * 1024;
 const VERSION_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Number of entries of the history that one step reads. Too low: small files. Too high: erasures and
 /// cancellation wait for long.
-const STEP_ENTRIES_MAX: usize = 1 << 20;
+const STEP_ENTRIES_MAX: usize = VERSION_COUNT_MAX;
 
 /// Error of archiving. The history is complete; some of it may be archived.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -98,7 +100,7 @@ pub(crate) struct ArchiveState {
     lock: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Guard that keeps the files of the archive as they are.
+/// Guard of the [archive lock](Pyramid::lock_archive).
 pub struct ArchiveGuard {
     _held: OwnedMutexGuard<()>,
 }
@@ -198,13 +200,13 @@ impl Shared {
         let (mut step, mut table) = (Step::default(), None);
         let (mut bytes, mut entry_count) = (0, 0);
         loop {
-            let goes_on = cursor.row::<History, _>(|found, value| {
+            let has_more = cursor.row::<History, _>(|found, value| {
                 if found.partition != id {
                     return Ok(false);
                 }
-                let own_table = found.key.first_chunk::<4>().copied();
+                let row_table = found.key.first_chunk::<4>().copied();
                 let is_full = bytes >= FILE_CONTENT_BYTES_MAX || entry_count == STEP_ENTRIES_MAX;
-                if is_full || *table.get_or_insert(own_table) != own_table {
+                if is_full || *table.get_or_insert(row_table) != row_table {
                     step.next = Some(encode(&found));
                     return Ok(false);
                 }
@@ -220,7 +222,7 @@ impl Shared {
                 }
                 Ok(true)
             })?;
-            if goes_on != Some(true) {
+            if has_more != Some(true) {
                 return Ok(step);
             }
             cursor.next();
@@ -235,7 +237,7 @@ impl Shared {
         content: &FileContent,
         is_canceled: &mut dyn FnMut() -> bool,
     ) -> Result<(), ArchivingError> {
-        // The count never repeats, so neither do the numbers of files.
+        // The write count only increases, so file numbers are unique.
         let number = self.database.metadata().write_count();
         let key = FileKey { partition, number };
         let schema = self.file_schema(key, schema_record)?;

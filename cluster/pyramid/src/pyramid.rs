@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::archive::ArchiveState;
 use crate::committer::{self, Request};
-use crate::error::{CommitError, OpenError, SnapshotError};
+use crate::error::{CommitError, MaintenanceError, OpenError, SnapshotError};
 use crate::header::{ClusterId, Metadata, PartitionHeader, PartitionId};
 use crate::latest_records::LatestOfPartitions;
 use crate::purge::{self, Purge};
@@ -378,6 +378,31 @@ pub(crate) fn clock_time() -> TimestampMs {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let now = now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
     TimestampMs::new(now)
+}
+
+impl Pyramid {
+    /// Creates a [detached](Self::detach) copy of the database in a new directory. It gets its name only when it is
+    /// complete: before, it shares the archive, and an erasure in it would delete the files of the original.
+    pub fn back_up<E>(&self, dir: &Path) -> Result<(), E>
+    where
+        E: From<CheckpointError> + From<OpenError> + From<MaintenanceError>,
+    {
+        if std::fs::symlink_metadata(dir).is_ok() {
+            let dir = dir.to_owned();
+            return Err(CheckpointError::Exists { dir }.into());
+        }
+        let incomplete = dir.with_extension("incomplete");
+        // The copy reads the archive, from which an erasure would delete files.
+        let _guard = self.lock_archive();
+        self.checkpoint(&incomplete)?;
+        Self::open_existing(&incomplete, Options::default())?.detach()?;
+        let renamed = std::fs::rename(&incomplete, dir)
+            .and_then(|()| std::fs::File::open(dir.join(".."))?.sync_all());
+        let cause = |error| format!("cannot rename {}: {error}", incomplete.display());
+        Ok(renamed.map_err(|error| CheckpointError::Engine {
+            cause: cause(error),
+        })?)
+    }
 }
 
 impl Drop for Pyramid {

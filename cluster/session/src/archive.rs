@@ -23,9 +23,16 @@ impl Context<'_> {
             let message = "must be superuser to archive history";
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }
-        let location = location.parse::<Location>();
-        let location = location.map_err(|error| SqlError::parameter(error.to_string()))?;
+        self.check_writable("archive_history()")?;
         let client = self.client;
+        let parse = |text: &str| {
+            let location = text.parse::<Location>();
+            location.map_err(|error| SqlError::parameter(error.to_string()))
+        };
+        let mut location = parse(location)?;
+        if let Some(folder) = location.folder() {
+            location = parse(&client.database.resolve_outside(folder)?.to_string_lossy())?;
+        }
         let before = match limit {
             Datum::Int8(version) => u64::try_from(*version)
                 .map(LeafCount::new)

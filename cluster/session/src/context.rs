@@ -79,7 +79,7 @@ pub(crate) fn read_only(command: &str) -> SqlError {
 }
 
 impl Context<'_> {
-    fn check_writable(&self, command: &str) -> Result<(), SqlError> {
+    pub(crate) fn check_writable(&self, command: &str) -> Result<(), SqlError> {
         if self.modes.is_read_only == Some(true) {
             return Err(read_only(command));
         }

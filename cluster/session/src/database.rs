@@ -412,19 +412,29 @@ impl Database {
         &self.0.pyramid
     }
 
-    /// Copies all rows to a new directory, like `pyralog db backup`. Returns the number of records.
-    pub(crate) fn back_up(&self, dir: &Path) -> Result<LeafCount, SqlError> {
+    /// Returns the canonical path of a directory that need not exist yet. Fails if it is inside of the database,
+    /// whose folders the server may empty.
+    pub(crate) fn resolve_outside(&self, dir: &Path) -> Result<PathBuf, SqlError> {
+        let resolved = dir
+            .canonicalize()
+            .or_else(|error| match (dir.parent(), dir.file_name()) {
+                (Some(parent), Some(name)) => Ok(parent.canonicalize()?.join(name)),
+                _ => Err(error),
+            });
+        let resolved = resolved
+            .map_err(|error| read_error(format!("cannot use {}: {error}", dir.display())))?;
         let own = self.0.spill_dir.parent().map(Path::canonicalize);
-        let parent = dir.parent().map(Path::canonicalize);
-        let (own, parent) = (own.transpose(), parent.transpose());
-        let is_inside = match (own.map_err(read_error)?, parent.map_err(read_error)?) {
-            (Some(own), Some(parent)) => parent.starts_with(own),
-            _ => true,
-        };
-        if is_inside {
+        let own = own.transpose().map_err(read_error)?;
+        if own.is_none_or(|own| resolved.starts_with(own)) {
             let message = format!("{} is inside of the database", dir.display());
             return Err(SqlError::parameter(message));
         }
+        Ok(resolved)
+    }
+
+    /// Copies all rows to a new directory, like `pyralog db backup`. Returns the number of records.
+    pub(crate) fn back_up(&self, dir: &Path) -> Result<LeafCount, SqlError> {
+        let dir = &self.resolve_outside(dir)?;
         DirBuilder::new().mode(0o700).create(dir).map_err(|error| {
             let message = format!("cannot create {}: {error}", dir.display());
             SqlError::new(SqlState::IO_ERROR, message)
@@ -438,11 +448,9 @@ impl Database {
     }
 
     fn copy_rows(&self, dir: &Path) -> Result<LeafCount, SqlError> {
-        // The copy reads the archive, from which an erasure would delete files.
-        let _guard = self.0.pyramid.lock_archive();
-        self.0.pyramid.checkpoint(dir).map_err(read_error)?;
+        let copied = self.0.pyramid.back_up::<Box<dyn std::error::Error>>(dir);
+        copied.map_err(read_error)?;
         let copy = Pyramid::open_existing(dir, Options::default()).map_err(read_error)?;
-        copy.detach().map_err(read_error)?;
         Ok(copy.snapshot(PARTITION).map_err(read_error)?.version())
     }
 

@@ -20,8 +20,8 @@ use crate::rows::{History, HistoryKey, ValueBytes};
 use crate::snapshot::encode;
 
 impl Pyramid {
-    /// Removes all versions of the rows that a command erases from the archive. None returns there
-    /// while the guard exists.
+    /// Removes all versions of the rows that a command erases from the archive. The guard blocks
+    /// archiving until the erasure is written.
     pub(crate) async fn recall_erased(
         &self,
         id: PartitionId,
@@ -57,7 +57,7 @@ impl Pyramid {
         let _guard = self.lock_archive();
         let shared = &self.shared;
         let mut borrowed = Vec::new();
-        // First, so that even an incomplete copy deletes no file.
+        // First, so that the copy deletes no file while it recalls them.
         let mut batch = shared.database.batch();
         for id in self.partition_ids() {
             for (key, mut entry) in list_files(&shared.database.reader(), id)? {

@@ -49,11 +49,11 @@ impl RowKey<'_> for FileKey {
 /// Relation of the database to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) enum FileState {
-    /// No stub leads to the file. It may exist, and is to be deleted.
+    /// No stub references the file. It may exist, and is to be deleted.
     Unreferenced,
-    /// Stubs lead to the file.
+    /// Stubs reference the file.
     Referenced,
-    /// Stubs lead to the file, but it belongs to the database of which this one is a copy.
+    /// Stubs reference the file, but it belongs to the database of which this one is a copy.
     Borrowed,
 }
 

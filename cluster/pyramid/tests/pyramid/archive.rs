@@ -53,10 +53,9 @@ impl Tiered {
     /// Returns an independent copy.
     fn copy(&self, name: &str) -> Pyramid {
         let dir = self.dir.path().join(name);
-        self.pyramid.checkpoint(&dir).unwrap();
-        let copy = open(&dir);
-        copy.detach().unwrap();
-        copy
+        let copied = self.pyramid.back_up::<Box<dyn std::error::Error>>(&dir);
+        copied.unwrap();
+        open(&dir)
     }
 
     fn folder(&self) -> PathBuf {
@@ -264,6 +263,7 @@ fn file_of_a_crash_is_deleted_before_an_erasure() {
     // The disk of the archive is not mounted.
     let elsewhere = tiered.dir.path().join("elsewhere");
     std::fs::rename(tiered.folder(), &elsewhere).unwrap();
+    std::fs::create_dir(tiered.folder()).unwrap();
     let error = tiered.pyramid.commit_blocking(ID, erasure.clone());
     let error = error.unwrap_err().to_string();
     assert!(error.contains("cannot delete the archive file"), "{error}");
@@ -290,6 +290,16 @@ fn erasure_during_an_upload_reaches_the_file() {
     });
     assert_eq!(tiered.files(), [] as [PathBuf; 0]);
     pyramid.verify().unwrap();
+}
+
+#[test]
+fn incomplete_backup_is_no_database() {
+    let tiered = Tiered::new(19, 100);
+    tiered.archive(tiered.version());
+    std::fs::remove_dir_all(tiered.folder()).unwrap();
+    let dir = tiered.dir.path().join("backup");
+    let copied = tiered.pyramid.back_up::<Box<dyn std::error::Error>>(&dir);
+    assert!(copied.is_err() && !dir.exists());
 }
 
 #[test]

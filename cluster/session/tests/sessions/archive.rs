@@ -143,7 +143,9 @@ async fn archiving_needs_a_superuser_and_a_location_of_its_own() {
     let call = |location: &str, version| format!("SELECT archive_history('{location}', {version})");
     let folder = dir.path().join("archive");
     let location = folder.to_str().unwrap();
+    let spill = dir.path().join("data/./spill");
     for (location, version) in [
+        (spill.to_str().unwrap(), 0),
         ("archive", 0),
         ("s3://", 0),
         ("s3://key:hunter2@bucket/history", 0),
@@ -157,7 +159,10 @@ async fn archiving_needs_a_superuser_and_a_location_of_its_own() {
     std::fs::create_dir_all(folder.join("public.t")).unwrap();
     std::fs::write(folder.join("public.t/other.parquet"), "").unwrap();
     let error = message(&client, &call(location, 0)).await;
-    assert!(error.contains("do not belong to this database"), "{error}");
+    assert!(error.contains("this database has not written"), "{error}");
+    rows(&client, "BEGIN READ ONLY").await.unwrap();
+    assert_eq!(failure(&client, &call(location, 0)).await, "25006");
+    rows(&client, "ROLLBACK").await.unwrap();
     rows(&client, "CREATE ROLE app").await.unwrap();
     rows(&client, "SET ROLE app").await.unwrap();
     assert_eq!(failure(&client, &call(location, 0)).await, "42501");

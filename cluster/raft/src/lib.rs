@@ -39,6 +39,7 @@ mod applier;
 mod blocking;
 mod client;
 mod compaction;
+mod election;
 mod error;
 mod format;
 mod group;

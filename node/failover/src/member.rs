@@ -71,7 +71,15 @@ impl ValidatorMember {
         let files = ReplicatedFiles::open(&path.join(FILES)).map_err(FailoverError::Files)?;
         let member = RaftMember::start(&dir, Arc::new(files.clone())).await?;
         let (sender, leads) = watch::channel(false);
-        tokio::spawn(watch_role(member.group.clone(), sender));
+        let group = member.group.clone();
+        tokio::spawn(async move {
+            // Both end when the group stops.
+            tokio::select! {
+                () = watch_role(&group, &sender) => {}
+                () = group.run_early_elections() => {}
+            }
+            sender.send_replace(false);
+        });
         Ok(Self {
             dir,
             member,
@@ -131,12 +139,11 @@ impl ValidatorMember {
 }
 
 /// Keeps `leads` up to date until the group stops.
-async fn watch_role(group: Group, leads: watch::Sender<bool>) {
+async fn watch_role(group: &Group, leads: &watch::Sender<bool>) {
     let mut last_contact = Instant::now();
     loop {
         let role = group.status().role;
         if role == Role::Stopped {
-            leads.send_replace(false);
             return;
         }
         let has_majority = role == Role::Leader

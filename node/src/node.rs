@@ -248,6 +248,7 @@ impl SharedHandles {
         (key, disks): (Option<&SecretKey>, Option<ConsensusDisks>),
         (replica, channels): (Replica, Option<Channels<SwarmChannel>>),
     ) -> Result<Vec<NamedThread>, NodeError> {
+        let is_takeover = disks.is_some();
         let memory = open_consensus(network, home, (key, disks))?;
         let own = key.map(|key| key.public_key().address());
         let keep = settings.store.keep_blocks;
@@ -259,6 +260,7 @@ impl SharedHandles {
             logs: memory.logs,
             network: channels,
             proposer: own,
+            is_takeover,
             proposal_delay: proposal_delay(network.genesis.consensus()),
             pool: self.pool.clone(),
             feed: Arc::clone(&self.feed),

@@ -112,6 +112,8 @@ pub(crate) struct ChainComponents<E, S, D, N> {
     pub(crate) network: Option<Channels<N>>,
     /// Address that proposes blocks; `None` for full nodes.
     pub(crate) proposer: Option<Address>,
+    /// Set if the node takes over the validator from another machine.
+    pub(crate) is_takeover: bool,
     /// Time that a block waits for more transactions.
     pub(crate) proposal_delay: Duration,
     pub(crate) pool: PoolHandle,
@@ -151,8 +153,11 @@ where
             time: Clock::now(),
         };
         let parts = (self.engine, self.signer, self.logs);
-        let (driver, first) =
+        let (mut driver, first) =
             Driver::start(self.settings, parts, executor.next_height_context(), now)?;
+        if self.is_takeover {
+            driver.on_takeover();
+        }
         let (commits, blocks) = mpsc::channel(COMMIT_QUEUE_CAPACITY);
         let (events_in, events) = mpsc::channel(QUEUE_CAPACITY);
         let (work_in, work) = mpsc::channel(QUEUE_CAPACITY);

@@ -20,6 +20,8 @@ pub(super) struct StartupSync {
     announce_deadline: Tick,
     /// Deadline for the next synced block.
     stall_deadline: Tick,
+    /// Set if the height of a single peer is enough.
+    is_takeover: bool,
 }
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
@@ -28,7 +30,17 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.startup_sync = Some(StartupSync {
             announce_deadline: self.deadline_after(STATUS_TIMEOUT),
             stall_deadline: self.deadline_after(STALL_TIMEOUT),
+            is_takeover: false,
         });
+    }
+
+    /// Shortens the startup sync of a node that takes over a validator from another
+    /// machine: it waits for the height of one peer, not of all. The node has followed the
+    /// chain until now, and the other machine may be a peer that no longer responds.
+    pub fn on_takeover(&mut self) {
+        if let Some(startup_sync) = &mut self.startup_sync {
+            startup_sync.is_takeover = true;
+        }
     }
 
     /// Extends the deadline after an old synced block, because more may follow. A recent
@@ -52,9 +64,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             return Ok(());
         };
         let now = self.now.tick;
+        let has_peer_heights = if startup_sync.is_takeover {
+            self.sync.has_any_peer_height()
+        } else {
+            self.sync.has_all_peer_heights()
+        };
         let deadline = if self.is_behind() {
             startup_sync.stall_deadline
-        } else if self.sync.has_all_peer_heights() {
+        } else if has_peer_heights {
             now
         } else {
             startup_sync.announce_deadline

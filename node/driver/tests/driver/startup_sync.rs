@@ -71,6 +71,19 @@ fn validator_waits_for_a_silent_peer_for_a_second() {
 }
 
 #[test]
+fn validator_waits_for_only_one_peer_after_a_takeover() {
+    let mut subject = Subject::new(pbft);
+    subject.node.driver.as_mut().unwrap().on_takeover();
+    let peers = subject.peers.clone();
+    for peer in &peers {
+        subject.connect(*peer);
+    }
+    assert!(subject.node.driver().is_in_startup_sync());
+    subject.receive(peers[0], SyncMessage::Status { height: height(0) });
+    assert!(!subject.node.driver().is_in_startup_sync());
+}
+
+#[test]
 fn validator_does_not_wait_for_a_peer_that_disconnected() {
     let mut subject = Subject::new(pbft);
     let peers = subject.peers.clone();

@@ -137,6 +137,7 @@ impl TestNetwork {
             logs,
             network: Some(Channels::open(open)),
             proposer: Some(proposer),
+            is_takeover: false,
             proposal_delay: proposal_delay(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),

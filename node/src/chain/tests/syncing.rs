@@ -196,6 +196,7 @@ impl FullNode {
             logs: ConsensusLogs::open(disks, Salt::default()).unwrap(),
             network: Some(channels),
             proposer: None,
+            is_takeover: false,
             proposal_delay: proposal_delay(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),

@@ -251,10 +251,29 @@ impl NodeProcess {
         let _ = self.child.wait();
     }
 
+    /// Returns the process id.
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Sends SIGTERM.
     pub fn terminate(&self) {
+        self.send_signal(Signal::TERM);
+    }
+
+    /// Pauses the process with SIGSTOP.
+    pub fn pause(&self) {
+        self.send_signal(Signal::STOP);
+    }
+
+    /// Resumes a paused process.
+    pub fn resume(&self) {
+        self.send_signal(Signal::CONT);
+    }
+
+    fn send_signal(&self, signal: Signal) {
         let pid = Pid::from_child(&self.child);
-        kill_process(pid, Signal::TERM).expect("a child that is not waited for has its number");
+        kill_process(pid, signal).expect("a child that is not waited for has its number");
     }
 
     /// Sends SIGTERM, and waits for the exit.

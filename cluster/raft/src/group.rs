@@ -37,7 +37,7 @@ pub(crate) const PROPOSED_KIBIBYTES_MAX: u32 = 256 * 1024;
 /// Time after which the members of a group replace a leader that they cannot reach.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ElectionTiming {
-    /// Within 2 to 5 seconds: for many groups, because frequent heartbeats take much CPU time.
+    /// Within 4 to 7 seconds: for many groups, because frequent heartbeats take much CPU time.
     #[default]
     Normal,
     /// Within 1 to 2 seconds: for a few groups on which all others depend.
@@ -46,9 +46,9 @@ pub enum ElectionTiming {
 
 impl ElectionTiming {
     /// Returns the heartbeat interval, and the minimum and maximum election timeout, in milliseconds.
-    const fn milliseconds(self) -> (u64, u64, u64) {
+    pub(crate) const fn milliseconds(self) -> (u64, u64, u64) {
         match self {
-            Self::Normal => (500, 1_500, 3_000),
+            Self::Normal => (1_000, 1_750, 3_000),
             Self::Fast => (150, 500, 1_000),
         }
     }

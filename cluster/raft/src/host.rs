@@ -20,6 +20,7 @@ use crate::log::LogStore;
 use crate::server::Transfer;
 use crate::state_machine::StateMachine;
 use crate::tcp::TcpNetwork;
+use crate::ticker::Ticker;
 use crate::transport::Transport;
 use crate::types::{GroupId, MemberId, Types};
 
@@ -31,6 +32,7 @@ pub(crate) struct Inner<Rt: AsyncRuntime> {
     logs: LogStore,
     transport: Arc<dyn Transport>,
     heartbeats: Arc<Heartbeats<Rt>>,
+    pub(crate) ticker: Arc<Ticker<Rt>>,
     groups: RwLock<BTreeMap<GroupId, Group<Rt>>>,
     /// Held while a group is started or stopped, so that nothing else uses its log.
     starting: tokio::sync::Mutex<()>,
@@ -73,6 +75,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             logs,
             heartbeats: Arc::new(Heartbeats::new(Arc::clone(&transport))),
             transport,
+            ticker: Arc::new(Ticker::new()),
             groups: RwLock::default(),
             starting: tokio::sync::Mutex::default(),
             transfers: Mutex::default(),
@@ -80,7 +83,8 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             service: OnceLock::new(),
             forwarded: OnceLock::new(),
         });
-        // Ends with the host.
+        // Both end with the host.
+        drop(Rt::spawn(Ticker::run(Arc::downgrade(&inner.ticker))));
         drop(Rt::spawn(compact(Arc::downgrade(&inner), compaction)));
         Self(inner)
     }
@@ -135,6 +139,9 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             election_timeout: std::time::Duration::from_millis(election_timeout),
         };
         self.groups_mut().insert(id, group.clone());
+        if timing == ElectionTiming::Normal {
+            self.0.ticker.add(id, group.raft.clone());
+        }
         self.elect_sole_voter(&group).await.map_err(stopped)?;
         Ok(group)
     }
@@ -203,6 +210,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
     async fn stop(&self, id: GroupId) {
         let group = self.groups_mut().remove(&id);
         self.transfers().remove(&id);
+        self.0.ticker.remove(id);
         if let Some(group) = group {
             // Fails only if a task has panicked, which was reported.
             let _ = group.raft.shutdown().await;

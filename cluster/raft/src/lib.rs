@@ -30,7 +30,8 @@
 //!
 //! Departures from openraft's defaults: one leader per term; elections begin with a vote that changes
 //! nothing (pre-vote); logs are purged for all groups in turn, instead of by each group; the committed
-//! position is not stored. Every format on the disk and between members is our own.
+//! position is not stored; groups with [`ElectionTiming::Normal`] share one timer. Every format on the
+//! disk and between members is our own.
 //!
 //! The simulation in `src/simulation.rs` checks the invariants: `PYRALOG_SEEDS=10000 cargo test -p
 //! pyralog-raft invariants`.
@@ -53,6 +54,7 @@ mod server;
 mod simulation;
 mod state_machine;
 mod tcp;
+mod ticker;
 mod transport;
 mod types;
 

@@ -66,7 +66,9 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         id: GroupId,
         append: Append,
     ) -> Option<AppendOutcome> {
-        handle_append(from, &self.group(id)?, append).await
+        let outcome = handle_append(from, &self.group(id)?, append).await?;
+        self.0.ticker.on_heartbeat(id, outcome);
+        Some(outcome)
     }
 
     /// Returns `None` if the request is not allowed, or the group has stopped.

@@ -38,6 +38,8 @@ pub(super) struct Cluster {
     pub(super) network: Arc<SimulatedNetwork>,
     pub(super) checks: Arc<Checks>,
     pub(super) mistake: Option<Mistake>,
+    timing: ElectionTiming,
+    has_early_elections: bool,
     members: Mutex<BTreeMap<MemberId, SimulatedMember>>,
 }
 
@@ -92,6 +94,12 @@ impl Cluster {
             random,
             checks,
             mistake,
+            // Rarely the slow timing, with which a run has few elections.
+            timing: match seed % 8 {
+                0 => ElectionTiming::Normal,
+                _ => ElectionTiming::Fast,
+            },
+            has_early_elections: seed % 2 == 1,
         });
         for id in member_ids() {
             cluster.restart(id).await;
@@ -136,10 +144,17 @@ impl Cluster {
             (host, member.machines.clone())
         };
         for (group, machine) in machines {
-            let started = host.start_group(group, Arc::new(machine), ElectionTiming::Fast);
-            if let Err(error) = started.await {
-                self.checks
-                    .report_violation(format!("member {id}: {error}"));
+            let started = host.start_group(group, Arc::new(machine), self.timing);
+            match started.await {
+                Ok(group) if self.has_early_elections => {
+                    let elections = async move { group.run_early_elections().await };
+                    drop(SimRuntime::spawn(elections));
+                }
+                Ok(_) => {}
+                Err(error) => {
+                    self.checks
+                        .report_violation(format!("member {id}: {error}"));
+                }
             }
         }
     }

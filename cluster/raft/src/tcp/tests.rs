@@ -3,16 +3,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures::future::join_all;
 use pyralog_primitives::Hash;
 use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::frame::{FrameReader, write_frame};
 use super::*;
 use crate::error::MembershipError;
-use crate::group::{ElectionTiming, Group};
+use crate::group::{ElectionTiming, Group, Role};
 use crate::host::RaftHost;
 use crate::log::LogStore;
 use crate::message::Request;
@@ -273,24 +274,91 @@ async fn start_nodes(dir: &Path) -> (Vec<Node>, BTreeMap<MemberId, Member>) {
     (nodes, members(&addresses))
 }
 
-/// Measures what idle groups cost: run it with `--release`, `--ignored` and `--nocapture`.
+/// Starts groups whose leaders are spread over the members, and commits a command in each.
+async fn start_groups(
+    nodes: &[Node],
+    members: &BTreeMap<MemberId, Member>,
+    count: usize,
+) -> Vec<GroupId> {
+    let ids: Vec<GroupId> = (2..).map(GroupId::new).take(count).collect();
+    for (id, initializer) in ids.iter().zip(nodes.iter().cycle()) {
+        for node in nodes {
+            node.start_group(*id, ElectionTiming::Normal).await;
+        }
+        let group = initializer.host.group(*id).unwrap();
+        group.initialize(members.clone()).await.unwrap();
+    }
+    commit_in_all(nodes, &ids).await;
+    ids
+}
+
+/// Commits a command in each group, on the member that leads it.
+async fn commit_in_all(nodes: &[Node], ids: &[GroupId]) {
+    let commits = ids.iter().map(async |id| {
+        loop {
+            for node in nodes {
+                let group = node.host.group(*id).unwrap();
+                if group.status().role == Role::Leader && group.propose("command").await.is_ok() {
+                    return;
+                }
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+    });
+    let commits = timeout(Duration::from_mins(1), join_all(commits));
+    commits.await.expect("each group commits");
+}
+
+/// Returns the terms of all groups on all members.
+fn terms(nodes: &[Node]) -> Vec<u64> {
+    let groups = nodes.iter().flat_map(|node| node.host.groups());
+    groups.map(|group| group.status().term).collect()
+}
+
+/// Stops the member that leads the most groups, without a transfer, and commits in each group again.
+async fn lose_a_member(mut nodes: Vec<Node>, ids: &[GroupId]) {
+    let led_count = |node: &Node| {
+        let groups = node.host.groups().into_iter();
+        let led = groups.filter(|group| group.status().role == Role::Leader);
+        led.count()
+    };
+    nodes.sort_by_cached_key(led_count);
+    let lost = nodes.pop().unwrap();
+    let (lost_count, start) = (led_count(&lost), Instant::now());
+    lost.stop().await;
+    commit_in_all(&nodes, ids).await;
+    println!(
+        "all {} groups commit {:.1?} after the loss of the leader of {lost_count}",
+        ids.len(),
+        start.elapsed()
+    );
+    for node in nodes {
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn idle_groups_commit_after_the_loss_of_a_member() {
+    let dir = tempfile::tempdir().unwrap();
+    let (nodes, members) = start_nodes(dir.path()).await;
+    let ids = start_groups(&nodes, &members, 6).await;
+    // The followers suspend their ticks meanwhile.
+    sleep(Duration::from_secs(2)).await;
+    lose_a_member(nodes, &ids).await;
+}
+
+/// Measures what idle groups cost, and how long they take to replace a member: run it with `--release`,
+/// `--ignored` and `--nocapture`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "measures for half a minute"]
 async fn idle_groups() {
     let dir = tempfile::tempdir().unwrap();
     let (nodes, members) = start_nodes(dir.path()).await;
     let start = Instant::now();
-    for id in 2..302 {
-        for node in &nodes {
-            node.start_group(GroupId::new(id), ElectionTiming::Normal)
-                .await;
-        }
-        let initializer = &nodes[usize::try_from(id % 3).unwrap()];
-        let group = initializer.host.group(GroupId::new(id)).unwrap();
-        group.initialize(members.clone()).await.unwrap();
-    }
+    let ids = start_groups(&nodes, &members, 300).await;
     println!("300 groups with 3 members started in {:?}", start.elapsed());
     sleep(Duration::from_secs(5)).await;
+    let first_terms = terms(&nodes);
     let (time, start) = (cpu_time(), Instant::now());
     sleep(Duration::from_secs(20)).await;
     let time = cpu_time().saturating_sub(time);
@@ -299,12 +367,8 @@ async fn idle_groups() {
         "idle: {:.1} % of a core for each member",
         100.0 * share / 3.0
     );
-    let groups = nodes.iter().flat_map(|node| node.host.groups());
-    let led = groups.filter(|group| group.status().leader.is_some());
-    assert_eq!(led.count(), 900);
-    for node in nodes {
-        node.stop().await;
-    }
+    assert_eq!(terms(&nodes), first_terms, "idle groups keep their leaders");
+    lose_a_member(nodes, &ids).await;
 }
 
 /// Measures commands of 100 bytes from 256 clients, on three members that share the disk and the CPU:

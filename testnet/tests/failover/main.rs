@@ -10,7 +10,6 @@
 
 mod network;
 mod observer;
-mod proxy;
 mod signatures;
 
 use std::time::{Duration, Instant};

@@ -14,10 +14,10 @@ use pyralog_keys::{EncryptOptions, EncryptRandomness, KdfCost, Keystore, Passwor
 use pyralog_p2p::PeerId;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Amount, SecretKey, SignBytes, TimestampMs};
+use pyralog_proxy::Proxies;
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, eventually, program_path};
 
 use crate::observer::{Observations, Observer};
-use crate::proxy::Proxies;
 
 pub(crate) const MEMBER_COUNT: usize = 3;
 
@@ -84,7 +84,7 @@ impl FailoverNet {
         for member in 0..MEMBER_COUNT {
             let proxy = socket(ip, PROXY_PORT, member);
             let target = socket(ip, RAFT_PORT, member);
-            net.proxies.forward(member, proxy, target).await;
+            net.proxies.forward(member, proxy, target).unwrap();
             net.start_member(member);
         }
         net

@@ -44,6 +44,10 @@ struct StatusView {
 }
 
 #[derive(Serialize)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are fields of the JSON output"
+)]
 struct MemberView {
     number: u16,
     client_address: String,

@@ -119,9 +119,7 @@ async fn serve_member(
     print_ready(&listener, console)?;
     let listener = listener.into_std().map_err(CliError::Runtime)?;
     let prepare = async |database: &Database| options.prepare(database).await;
-    member
-        .serve(listener, prepare, options.anchoring()?, stop)
-        .await
+    Box::pin(member.serve(listener, prepare, options.anchoring()?, stop)).await
 }
 
 /// Options of the server, from the command line.

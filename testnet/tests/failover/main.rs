@@ -92,8 +92,8 @@ async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Ta
         Step::Prevote,
         Step::Precommit,
     ];
-    let signer = net.observer.next_signer(steps[rng.below(steps.len())]);
-    let leader = with_wait_timeout("a member signs", signer).await;
+    let next_signature = net.observer.next_signer(steps[rng.below(steps.len())]);
+    let leader = with_wait_timeout("a member signs", next_signature).await;
     let start_count = net.start_count(leader);
     let start = Instant::now();
     match fault {

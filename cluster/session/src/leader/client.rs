@@ -41,7 +41,7 @@ struct State {
     /// Epoch in which the session got what it holds; `None` if it holds nothing, or there is no cluster.
     epoch: Option<Epoch>,
     /// Whether the transaction may hold locks or object ids.
-    has_transaction_state: bool,
+    is_held_by_transaction: bool,
     position: LockPosition,
     has_session_locks: bool,
     is_listening: bool,
@@ -133,7 +133,7 @@ impl LeaderClient {
                 Ok(response) => {
                     if acquires_state {
                         let mut state = self.state();
-                        (state.epoch, state.has_transaction_state) = (Some(epoch), true);
+                        (state.epoch, state.is_held_by_transaction) = (Some(epoch), true);
                     }
                     return Ok(response.0?);
                 }
@@ -244,7 +244,7 @@ impl LeaderClient {
     /// Releases the locks of the transaction.
     pub(crate) fn end_transaction(&self) {
         self.release_since(LockPosition::default());
-        self.update(|state| state.has_transaction_state = false);
+        self.update(|state| state.is_held_by_transaction = false);
     }
 
     /// Releases all session-level advisory locks.
@@ -308,7 +308,7 @@ impl LeaderClient {
         };
         if !state.has_session_locks && !state.is_listening {
             state.watchdog = None;
-            state.epoch = state.has_transaction_state.then_some(epoch);
+            state.epoch = state.is_held_by_transaction.then_some(epoch);
         } else if state.watchdog.is_none() {
             let (gateway, interrupt) = (Arc::clone(gateway), self.interrupt.clone());
             state.watchdog.insert(JoinSet::new()).spawn(async move {

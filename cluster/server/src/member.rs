@@ -115,8 +115,8 @@ impl Member {
         })
     }
 
-    /// Serves clients until `stop` completes, or an operator drains the member. `prepare` returns the settings of the server, as soon as the
-    /// cluster has a leader.
+    /// Serves clients until `stop` completes, or an operator drains the member. `prepare` returns the settings of the
+    /// server, as soon as the cluster has a leader.
     pub async fn serve<E: From<MemberError>>(
         self,
         listener: StdListener,

@@ -110,7 +110,7 @@ async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Ta
         });
         times.min_by_key(|(signed, _)| *signed)
     });
-    let (signed, next) = signed.await;
+    let (signed, successor) = signed.await;
 
     // The old leader returns either before or after it has given up the leadership by itself.
     if fault == Fault::Partition && rng.one_in(2) {
@@ -126,8 +126,8 @@ async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Ta
     let since_fault = |at: Option<Instant>| at.map_or(Duration::ZERO, |at| at - start);
     let takeover = Takeover {
         fault,
-        stopped: since_fault(next.disconnected_at),
-        connected: since_fault(next.connected_at),
+        stopped: since_fault(successor.disconnected_at),
+        connected: since_fault(successor.connected_at),
         signed: signed - start,
     };
     println!(

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::{Either, select};
 use futures::stream::{BoxStream, unfold};
@@ -29,6 +30,11 @@ use crate::types::{GroupId, Member, MemberId, Types, Vote};
 /// Maximum number of requests with entries of a group that a follower has not answered. Too low: the
 /// round trip limits the throughput. Too high: a slow follower takes much memory.
 const PIPELINE_COUNT_MAX: usize = 16;
+
+/// Time for the response to a request with entries, plus a second for each MiB. openraft purges no entry that is in
+/// flight. Too low: slow followers get entries twice. Too high: a follower that hangs keeps the log of the leader,
+/// and erased data in it.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Network of a group.
 pub(crate) struct Network<Rt> {
@@ -127,7 +133,11 @@ impl<Rt: AsyncRuntime> Client<Rt> {
                 .map(AppendOutcome::into_openraft)
                 .ok_or_else(refused);
         }
-        let response = self.call(Class::Log, Request::Append(append)).await;
+        let mebibytes = borsh::object_length(&append).unwrap_or(0) >> 20;
+        let timeout = APPEND_TIMEOUT + Duration::from_secs(mebibytes as u64);
+        let response = Rt::timeout(timeout, self.call(Class::Log, Request::Append(append))).await;
+        let response =
+            response.map_err(|_| unreachable(format!("no response within {timeout:?}")))?;
         match response.map_err(unreachable)? {
             Response::Append(outcome) => Ok(outcome.into_openraft()),
             other => Err(self.unexpected(&other)),

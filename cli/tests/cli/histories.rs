@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use self::checker::{Operation, Transaction, find_anomalies};
-use crate::cluster::{Cluster, client_config};
+use crate::cluster::{Cluster, TIMEOUT, client_config};
 use crate::shell::lock_process_spawn;
 
 #[allow(dead_code, reason = "the tests of sessions use all of it")]
@@ -24,6 +24,8 @@ mod checker;
 const LIST_COUNT: u32 = 4;
 const KEY_MAX: u32 = 10;
 const CLIENT_COUNT: u32 = 6;
+/// Number of transactions that each client commits, however slow the machine is.
+const COMMIT_COUNT_MIN: usize = 10;
 /// Duration of the load, unless `PYRALOG_SECONDS` sets another one.
 const SECONDS: u64 = 12;
 
@@ -94,7 +96,7 @@ async fn connect(port: u16) -> Option<Client> {
     Some(client)
 }
 
-/// Runs transactions until `end`. Connects again when a member fails.
+/// Runs transactions until `end`, or longer if too few have committed. Connects again when a member fails.
 async fn run_client(
     ports: Vec<u16>,
     mut random: Random,
@@ -102,13 +104,20 @@ async fn run_client(
     end: Instant,
 ) -> Vec<Timed> {
     let mut history = Vec::new();
-    while Instant::now() < end {
+    let must_continue = |history: &[Timed]| {
+        let committed = history
+            .iter()
+            .filter(|timed| timed.transaction.is_committed);
+        let now = Instant::now();
+        now < end || now < end + TIMEOUT && committed.count() < COMMIT_COUNT_MIN
+    };
+    while must_continue(&history) {
         let port = ports[random.next(3) as usize - 1];
         let Some(client) = connect(port).await else {
             sleep(Duration::from_millis(50)).await;
             continue;
         };
-        while Instant::now() < end && !client.is_closed() {
+        while must_continue(&history) && !client.is_closed() {
             let count = random.next(4);
             let operations = (0..count).map(|_| random.operation(&next_value));
             let mut operations: Vec<Operation> = operations.collect();

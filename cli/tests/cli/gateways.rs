@@ -172,7 +172,7 @@ async fn locks_hold_between_members() {
     first.run("ROLLBACK").await;
     second.run(&try_lock(1)).await;
 
-    // One of two transactions that wait for each other fails.
+    // A deadlock aborts exactly one of its two transactions.
     first.run(&format!("BEGIN; {}", lock(1))).await;
     second.run(&format!("BEGIN; {}", lock(2))).await;
     let (one, two) = (lock(1), lock(2));

@@ -18,6 +18,7 @@
 //! cannot compute a value, it gives up, and the row engine runs the whole query.
 
 mod aggregate;
+mod encoding;
 mod join;
 mod kind;
 mod lower;

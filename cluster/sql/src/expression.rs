@@ -45,7 +45,7 @@ pub(crate) use self::{
         set::SetRows,
     },
     resolve::resolve_operator,
-    signature::{Function, Volatility, has_cast, internal},
+    signature::{Function, Volatility, find_function, has_cast, internal},
     simplify::{extract_common, replace_nulls, simplify},
 };
 use crate::datum::Datum;

@@ -19,14 +19,14 @@ use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Quotient of a sum and a count.
-const MEAN: Function = internal("mean", true, |_, arguments| {
+pub(super) const MEAN: Function = internal("mean", true, |_, arguments| {
     let quotient = number(&arguments[0])?.divide(&number(&arguments[1])?);
     let quotient = quotient.map_err(|_| SqlError::out_of_range("numeric"))?;
     Ok(Datum::Numeric(quotient))
 });
 
 /// Sum with a smaller scale, which is that of the values.
-const RESCALE: Function = internal("rescale", true, |_, arguments| {
+pub(super) const RESCALE: Function = internal("rescale", true, |_, arguments| {
     let overflow = || SqlError::out_of_range("numeric");
     let (Datum::Numeric(Numeric(Repr::Small { unscaled, scale })), Datum::Int4(wanted)) =
         (&arguments[0], &arguments[1])

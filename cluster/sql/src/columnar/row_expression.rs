@@ -17,7 +17,7 @@ use crate::stack::with_depth;
 /// Immutable expression over arguments.
 #[derive(Clone, Debug)]
 pub struct RowExpression {
-    expression: Expression,
+    pub(super) expression: Expression,
     depth: usize,
 }
 

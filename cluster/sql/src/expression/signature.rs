@@ -7,7 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use super::convert::{CAST, CUT, FIT};
 use super::evaluate::Invocation;
+use super::functions::array::{ARRAY, DISTINCT, FIELD, GREATEST, LEAST, ROW, SLICE, SUBSCRIPT};
 use super::functions::{self, aggregate::AggregateFunction, set::SetFunction};
 use crate::datum::Datum;
 use crate::sql_error::SqlError;
@@ -60,6 +62,22 @@ pub(crate) const fn internal(name: &'static str, is_strict: bool, evaluate: Eval
         is_strict,
         evaluate,
     }
+}
+
+/// Internal functions that the binder uses.
+const INTERNAL: [Function; 11] = [
+    ARRAY, CAST, CUT, DISTINCT, FIELD, FIT, GREATEST, LEAST, ROW, SLICE, SUBSCRIPT,
+];
+
+/// Finds a scalar function or an operator by its name. All overloads of a name have the same code.
+pub(crate) fn find_function(name: &str) -> Option<Function> {
+    let overloads = [&REGISTRY.functions, &REGISTRY.operators].map(|by_name| by_name.get(name));
+    let mut overloads = overloads.into_iter().flatten().flatten();
+    let found = overloads.find_map(|signature| match signature.routine {
+        Routine::Scalar(function) => Some(function),
+        _ => None,
+    });
+    found.or_else(|| INTERNAL.into_iter().find(|function| function.name == name))
 }
 
 impl std::fmt::Debug for Function {
@@ -244,6 +262,13 @@ fn parse_arguments(arguments: &'static str) -> Option<Vec<Argument>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn internal_functions_have_names_of_their_own() {
+        for Function { name, .. } in INTERNAL {
+            assert!(!REGISTRY.functions.contains_key(name), "{name}");
+        }
+    }
 
     #[test]
     fn each_function_has_code() {

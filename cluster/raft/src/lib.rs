@@ -63,7 +63,7 @@ pub use format::{LogPosition, MEMBER_COUNT_MAX};
 pub use group::{ElectionTiming, Group, GroupStatus, Role};
 pub use host::{RaftHost, RequestHandler};
 pub use log::LogStore;
-pub use message::{FORWARDED_BYTES_MAX, SERVICE_BYTES_MAX};
+pub use message::{FORWARDED_BYTES_MAX, FORWARDED_RESPONSE_BYTES_MAX, SERVICE_BYTES_MAX};
 pub use state_machine::{
     Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine,
 };

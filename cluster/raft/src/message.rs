@@ -31,6 +31,10 @@ pub const SERVICE_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of a forwarded request: the longest command, with its envelope.
 pub const FORWARDED_BYTES_MAX: usize = COMMAND_BYTES_MAX + 1024 * 1024;
 
+/// Maximum length of the response to a forwarded request. Too low: distributed queries with many groups run on one
+/// member. Too high: responses take much memory.
+pub const FORWARDED_RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
 /// Message from one member to another.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Message {
@@ -135,10 +139,12 @@ pub(crate) enum Response {
     Refused,
     /// The sender is not a member of the cluster, as far as this one knows.
     UnknownMember,
+    /// Response to a forwarded request.
+    Forwarded(codec::Bytes<FORWARDED_RESPONSE_BYTES_MAX>),
 }
 
 impl Canonical for Response {
-    const ENCODED_BYTES_MAX: usize = 1 + 4 + 19 * HEARTBEAT_COUNT_MAX;
+    const ENCODED_BYTES_MAX: usize = 1 + 4 + FORWARDED_RESPONSE_BYTES_MAX;
 }
 
 /// Result of a request with entries.

@@ -53,9 +53,13 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
                 let responses = futures::future::join_all(responses).await;
                 Response::Heartbeats(List::new(responses).expect("as many as in the message"))
             }
-            Message::Service(request) => respond(self.service(), from, request.into_vec()).await,
+            Message::Service(request) => {
+                let response = respond(self.service(), from, request.into_vec()).await;
+                response.map_or(Response::Refused, Response::Service)
+            }
             Message::Forwarded(request) => {
-                respond(self.forwarded_handler(), from, request.into_vec()).await
+                let response = respond(self.forwarded_handler(), from, request.into_vec()).await;
+                response.map_or(Response::Refused, Response::Forwarded)
             }
         }
     }
@@ -173,16 +177,12 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
 }
 
 /// Passes a request to a handler of the layer above.
-async fn respond(
+async fn respond<const BYTES_MAX: usize>(
     handler: Option<Arc<dyn RequestHandler>>,
     from: MemberId,
     request: Vec<u8>,
-) -> Response {
-    let Some(handler) = handler else {
-        return Response::Refused;
-    };
-    let response = handler.handle(from, request).await;
-    codec::Bytes::new(response).map_or(Response::Refused, Response::Service)
+) -> Option<codec::Bytes<BYTES_MAX>> {
+    codec::Bytes::new(handler?.handle(from, request).await).ok()
 }
 
 async fn handle_append<Rt: AsyncRuntime>(

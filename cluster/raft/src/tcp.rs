@@ -50,6 +50,8 @@ struct Inner {
     tls: Tls,
     /// Members that may connect.
     allowed: RwLock<BTreeMap<PublicKey, MemberId>>,
+    /// Other keys that may connect, for requests of the layer above only.
+    guests: RwLock<BTreeMap<PublicKey, MemberId>>,
     /// Set when a connection with an unknown key is refused.
     has_refused_unknown_key: AtomicBool,
     connections: Mutex<BTreeMap<(MemberId, Class), Connection>>,
@@ -69,6 +71,7 @@ impl TcpNetwork {
         Self(Arc::new(Inner {
             tls: Tls::new(key),
             allowed: RwLock::default(),
+            guests: RwLock::default(),
             has_refused_unknown_key: AtomicBool::new(false),
             connections: Mutex::default(),
         }))
@@ -80,6 +83,13 @@ impl TcpNetwork {
         let members = members.into_iter().map(|(id, key)| (key, id)).collect();
         let mut allowed = (self.0.allowed.write()).unwrap_or_else(PoisonError::into_inner);
         *allowed = members;
+    }
+
+    /// Allows these keys to [send requests](Self::send_request), and nothing else. The handler gets their ids, which
+    /// no member may have.
+    pub fn set_guests(&self, guests: impl IntoIterator<Item = (MemberId, PublicKey)>) {
+        let guests = guests.into_iter().map(|(id, key)| (key, id)).collect();
+        *(self.0.guests.write()).unwrap_or_else(PoisonError::into_inner) = guests;
     }
 
     /// Reports whether an unknown key was refused since the last call. It may be that of a member that was
@@ -119,6 +129,7 @@ impl TcpNetwork {
         let response = self.call(peer, class, message);
         match response.await.map_err(io::Error::other)? {
             Response::Service(response) => Ok(response.into_vec()),
+            Response::Forwarded(response) => Ok(response.into_vec()),
             Response::UnknownMember => Err(io::ErrorKind::PermissionDenied.into()),
             _ => Err(io::Error::other(
                 "the member has no handler for this request",
@@ -126,15 +137,20 @@ impl TcpNetwork {
         }
     }
 
-    fn allowed(&self, key: &PublicKey) -> Option<MemberId> {
+    fn member(&self, key: &PublicKey) -> Option<MemberId> {
         let allowed = (self.0.allowed.read()).unwrap_or_else(PoisonError::into_inner);
-        let member = allowed.get(key).copied();
-        if member.is_none() {
-            self.0
-                .has_refused_unknown_key
-                .store(true, Ordering::Relaxed);
-        }
-        member
+        allowed.get(key).copied()
+    }
+
+    fn guest(&self, key: &PublicKey) -> Option<MemberId> {
+        let guests = (self.0.guests.read()).unwrap_or_else(PoisonError::into_inner);
+        guests.get(key).copied()
+    }
+
+    fn on_unknown_key(&self) {
+        self.0
+            .has_refused_unknown_key
+            .store(true, Ordering::Relaxed);
     }
 
     /// Returns the connection to a member, which is established when it is first used.

@@ -39,6 +39,8 @@ pub enum ConnectionClass {
     Locks,
     /// Commands, which may be long.
     Commands,
+    /// Tasks of distributed queries, whose responses may be long.
+    Queries,
 }
 
 /// Error of a message without a response.

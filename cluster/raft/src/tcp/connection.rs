@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use pyralog_primitives::codec::Canonical as _;
@@ -100,8 +101,7 @@ pub(super) fn configure(stream: &TcpStream) -> io::Result<()> {
 
 /// Sends requests and receives responses. Returns when the queue is closed, or the connection is.
 ///
-/// While a request is written, no response is read. The other member reads all the same: its responses
-/// are short, so they fit into the buffers of the system.
+/// Both run concurrently: the other member reads no request while it writes a long response.
 async fn exchange(
     stream: TlsStream<TcpStream>,
     first: Call,
@@ -109,33 +109,37 @@ async fn exchange(
 ) -> io::Result<()> {
     let (reader, writer) = tokio::io::split(stream);
     let (mut frames, mut writer) = (FrameReader::new(reader), BufWriter::new(writer));
-    let mut waiting = BTreeMap::new();
-    let (mut number, mut next) = (0, Some(first));
-    loop {
+    let in_flight = Mutex::new(BTreeMap::new());
+    let in_flight = || in_flight.lock().unwrap_or_else(PoisonError::into_inner);
+    let send = async {
+        let (mut number, mut next) = (0, Some(first));
         while let Some(call) = next {
             number += 1;
             // An abandoned request would only take time.
             if !call.reply.is_closed() {
+                in_flight().insert(number, (call.reply, call.memory));
                 write_frame(&mut writer, number, &call.message).await?;
-                waiting.insert(number, (call.reply, call.memory));
             }
+            drop(call.message);
             next = calls.try_recv().ok();
-        }
-        writer.flush().await?;
-        tokio::select! {
-            call = calls.recv() => match call {
-                Some(call) => next = Some(call),
-                None => return Ok(()),
-            },
-            frame = frames.next() => {
-                let Some((number, response)) = frame? else {
-                    return Err(io::ErrorKind::ConnectionReset.into());
-                };
-                let response = Response::decode(&response).map_err(io::Error::other)?;
-                if let Some((reply, _)) = waiting.remove(&number) {
-                    let _ = reply.send(Ok(response));
-                }
+            if next.is_none() {
+                writer.flush().await?;
+                next = calls.recv().await;
             }
         }
+        Ok(())
+    };
+    let receive = async {
+        while let Some((number, response)) = frames.next(Response::ENCODED_BYTES_MAX).await? {
+            let response = Response::decode(&response).map_err(io::Error::other)?;
+            if let Some((reply, _)) = in_flight().remove(&number) {
+                let _ = reply.send(Ok(response));
+            }
+        }
+        Err(io::ErrorKind::ConnectionReset.into())
+    };
+    tokio::select! {
+        ended = send => ended,
+        ended = receive => ended,
     }
 }

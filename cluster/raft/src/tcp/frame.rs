@@ -5,8 +5,6 @@ use std::io;
 use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use crate::message::MESSAGE_BYTES_MAX;
-
 /// Length of the number.
 const NUMBER_BYTES: usize = 8;
 const LENGTH_BYTES: usize = 4;
@@ -32,13 +30,13 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     }
 
     /// Returns the next frame, or `None` at the end. If the future is dropped, nothing is lost.
-    pub(super) async fn next(&mut self) -> io::Result<Option<Frame>> {
+    pub(super) async fn next(&mut self, body_bytes_max: usize) -> io::Result<Option<Frame>> {
         loop {
             let missing = match self.buffer.first_chunk::<LENGTH_BYTES>() {
                 None => LENGTH_BYTES,
                 Some(length) => {
                     let length = u32::from_be_bytes(*length) as usize;
-                    if !(NUMBER_BYTES..=NUMBER_BYTES + MESSAGE_BYTES_MAX).contains(&length) {
+                    if !(NUMBER_BYTES..=NUMBER_BYTES + body_bytes_max).contains(&length) {
                         let cause = format!("a frame of {length} bytes");
                         return Err(io::Error::new(io::ErrorKind::InvalidData, cause));
                     }

@@ -16,7 +16,7 @@ use super::connection::configure;
 use super::frame::{FrameReader, write_frame};
 use super::tls::peer_key;
 use crate::host::RaftHost;
-use crate::message::{MESSAGE_BYTES_MAX, Message, Response};
+use crate::message::{MESSAGE_BYTES_MAX, Message, Response, SERVICE_BYTES_MAX};
 
 /// Maximum number of connections. Too low: large clusters fail. Too high: unauthenticated peers take
 /// more memory.
@@ -30,6 +30,11 @@ const REQUEST_COUNT_MAX: usize = 1024;
 /// Length of these requests after which no other is read. Too low: like above. Too high: each member
 /// takes more memory.
 const REQUEST_BYTES_MAX: usize = MESSAGE_BYTES_MAX;
+/// Maximum length of a message of a peer that is not a member: a request of the layer above, with its envelope.
+const GUEST_MESSAGE_BYTES_MAX: usize = SERVICE_BYTES_MAX + 16;
+/// Time after which an idle connection of such a peer is closed. Too low: slow guests fail. Too high:
+/// unauthenticated peers keep connections.
+const GUEST_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to wait if the system allows no more connections. Too low: CPU time. Too high: delay.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -75,24 +80,33 @@ async fn serve_connection(
     let (mut frames, mut writer) = (FrameReader::new(reader), BufWriter::new(writer));
     let (mut requests, mut bytes) = (FuturesUnordered::new(), 0);
     loop {
-        let has_room = requests.len() < REQUEST_COUNT_MAX && bytes < REQUEST_BYTES_MAX;
+        let is_member = network.member(&key).is_some();
+        let (count_max, message_bytes_max) = if is_member {
+            (REQUEST_COUNT_MAX, MESSAGE_BYTES_MAX)
+        } else {
+            (1, GUEST_MESSAGE_BYTES_MAX)
+        };
+        let has_room = requests.len() < count_max && bytes < REQUEST_BYTES_MAX;
         tokio::select! {
-            frame = frames.next(), if has_room => {
+            frame = frames.next(message_bytes_max), if has_room => {
                 let Some((number, message)) = frame? else {
                     return Ok(());
                 };
+                let length = message.len();
+                let message = Message::decode(&message).map_err(io::Error::other)?;
                 // The member may have been removed meanwhile.
-                let Some(member) = network.allowed(&key) else {
+                let guest = || network.guest(&key).filter(|_| matches!(message, Message::Service(_)));
+                let Some(member) = network.member(&key).or_else(guest) else {
+                    network.on_unknown_key();
                     write_frame(&mut writer, number, &Response::UnknownMember.encode()).await?;
                     writer.flush().await?;
                     return Err(forbidden());
                 };
-                let length = message.len();
-                let message = Message::decode(&message).map_err(io::Error::other)?;
                 bytes += length;
                 let response = host.clone().handle(member, message);
                 requests.push(response.map(move |response| (number, length, response)));
             }
+            () = async { sleep(GUEST_IDLE_TIMEOUT).await }, if !is_member && has_room => return Err(forbidden()),
             Some((number, length, response)) = requests.next() => {
                 bytes -= length;
                 write_frame(&mut writer, number, &response.encode()).await?;

@@ -30,6 +30,7 @@ fn key(number: u8) -> SecretKey {
 /// Member that listens on loopback.
 struct Node {
     host: RaftHost,
+    network: TcpNetwork,
     machine: ListMachine,
     server: JoinHandle<()>,
 }
@@ -50,8 +51,9 @@ impl Node {
         let logs = LogStore::open(&dir, Hash::new([0; 32]), id, Options::default()).unwrap();
         let host = RaftHost::open(id, logs, network.clone());
         Self {
-            server: tokio::spawn(network.serve(listener, host.clone())),
+            server: tokio::spawn(network.clone().serve(listener, host.clone())),
             host,
+            network,
             machine: ListMachine::default(),
         }
     }
@@ -218,6 +220,71 @@ async fn members_talk_only_to_known_keys() {
     node.stop().await;
 }
 
+/// Handler that returns each request.
+struct Echo;
+
+impl crate::RequestHandler for Echo {
+    fn handle(&self, _: MemberId, request: Vec<u8>) -> BoxFuture<'static, Vec<u8>> {
+        async { request }.boxed()
+    }
+}
+
+/// Starts a member that echoes requests, and accepts key 9 as a guest.
+async fn start_echo(dir: &Path) -> (Node, Peer) {
+    let (listener, address) = listen().await;
+    let node = Node::start(1, dir, listener);
+    node.host.set_service(Arc::new(Echo));
+    node.host.set_forwarded_handler(Arc::new(Echo));
+    node.network
+        .set_guests([(MemberId::new(99), key(9).public_key())]);
+    let (id, member) = members(&[address]).pop_first().unwrap();
+    (node, Peer { id, member })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn guests_reach_only_the_service() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, peer) = start_echo(dir.path()).await;
+    let guest = || TcpNetwork::new(&key(9));
+    assert_eq!(
+        guest().send_request(peer.clone(), vec![7]).await.unwrap(),
+        [7]
+    );
+    let forward = async |length| {
+        guest()
+            .forward(peer.clone(), ConnectionClass::Requests, vec![7; length])
+            .await
+    };
+    assert_eq!(
+        forward(1).await.unwrap_err().kind(),
+        io::ErrorKind::PermissionDenied
+    );
+    // The member closes the connection instead of reading a long frame.
+    assert_eq!(
+        forward(1 << 20).await.unwrap_err().kind(),
+        io::ErrorKind::Other
+    );
+    let response = call(&guest(), peer.member.address().parse().unwrap(), &key(1)).await;
+    assert!(
+        matches!(response, Ok(Response::UnknownMember)),
+        "{response:?}"
+    );
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_requests_and_responses_do_not_block_each_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, peer) = start_echo(dir.path()).await;
+    let network = TcpNetwork::new(&key(2));
+    let requests =
+        (0..4).map(|_| network.forward(peer.clone(), ConnectionClass::Queries, vec![7; 12 << 20]));
+    for response in join_all(requests).await {
+        assert_eq!(response.unwrap().len(), 12 << 20);
+    }
+    node.stop().await;
+}
+
 #[tokio::test]
 async fn frames_are_read_from_any_parts() {
     let mut bytes = Vec::new();
@@ -225,16 +292,19 @@ async fn frames_are_read_from_any_parts() {
     write_frame(&mut bytes, 6, b"").await.unwrap();
     let stream = tokio_stream_of_single_bytes(bytes);
     let mut frames = FrameReader::new(stream);
-    let (number, body) = frames.next().await.unwrap().unwrap();
+    let (number, body) = frames.next(1 << 20).await.unwrap().unwrap();
     assert_eq!((number, body.as_ref()), (5, b"first".as_slice()));
-    let (number, body) = frames.next().await.unwrap().unwrap();
+    let (number, body) = frames.next(1 << 20).await.unwrap().unwrap();
     assert_eq!((number, body.as_ref()), (6, b"".as_slice()));
-    assert!(frames.next().await.unwrap().is_none());
+    assert!(frames.next(1 << 20).await.unwrap().is_none());
 
     let mut frames = FrameReader::new([0xff; 20].as_slice());
-    assert!(frames.next().await.is_err(), "the frame is too long");
+    assert!(frames.next(1 << 20).await.is_err(), "the frame is too long");
     let mut frames = FrameReader::new([0, 0, 0, 9, 1].as_slice());
-    assert!(frames.next().await.is_err(), "the frame is truncated");
+    assert!(
+        frames.next(1 << 20).await.is_err(),
+        "the frame is truncated"
+    );
 }
 
 fn tokio_stream_of_single_bytes(bytes: Vec<u8>) -> tokio::io::DuplexStream {

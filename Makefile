@@ -117,7 +117,7 @@ mirror: bootstrap ## test copies of PostgreSQL tables, with crashes for MIRROR_M
 .PHONY: cluster
 cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
 	$(call say,Building the tests)
-	@$(CARGO) test --locked --workspace --test cli --no-run
+	@$(CARGO) test --locked --workspace --test cli --test program --no-run
 	@for run in $$(seq $(CLUSTER_RUNS)); do \
 		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
 	done
@@ -147,6 +147,10 @@ tpch: bootstrap ## run the TPC-H queries, and compare answers and times with Duc
 .PHONY: bench-network
 bench-network: bootstrap ## load-test a network of four processes, and compare it with CometBFT (needs Go)
 	@scripts/bench-network.sh
+
+.PHONY: bench-cluster
+bench-cluster: bootstrap ## measure durable writes of three members, and compare them with etcd (needs Go)
+	@scripts/bench-cluster.sh
 
 .PHONY: docs
 docs: bootstrap ## build the book into docs/book

@@ -92,35 +92,17 @@ pub(crate) enum CliError {
     ServeDatabase(#[from] pyralog_session::OpenError),
     #[error(transparent)]
     AcceptClock(#[from] pyralog_session::AcceptClockError),
-    #[error(
-        "other machines can reach {0}, so clients need passwords: add --auth scram-sha-256, and at \
-         first --password-file FILE with a password for the user postgres"
-    )]
-    TrustOnNetwork(SocketAddr),
-    #[error(
-        "other machines can reach {0}, so connections need encryption: add --tls-cert FILE and \
-         --tls-key FILE, or --no-tls if the network is private"
-    )]
-    NoTls(SocketAddr),
     #[error(transparent)]
-    Tls(#[from] pyralog_wire::TlsError),
-    #[error("the password file is empty; write the password into its first line")]
-    EmptyPassword,
-    #[error("no user has a password; set that of the user postgres with --password-file FILE")]
-    NoPasswords,
-    #[error(transparent)]
-    Passwords(pyralog_session::PasswordError),
-    #[error("cannot set the password of the user postgres: {0}")]
-    SetPassword(#[from] pyralog_wire::SqlError),
+    Access(#[from] pyralog_server::AccessError),
+    #[error("cannot get ids: {0}")]
+    Ids(#[from] pyralog_obelisk::ClientError),
     #[error("cannot listen on {address}: {source}; choose another port with --listen")]
     Listen {
         address: SocketAddr,
         source: io::Error,
     },
-    #[error(
-        "cannot find the address {address} of member {number}; name one of this machine with --listen"
-    )]
-    UnknownHost { address: String, number: u16 },
+    #[error("cannot resolve {0}; expected a host and a port, such as 10.0.0.1:7070")]
+    UnknownHost(String),
     #[error(
         "the directory belongs to a member of a cluster; connect to its server: pyralog sql --url \
          postgresql://{address}/pyralog"

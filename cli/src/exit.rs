@@ -10,20 +10,16 @@ use crate::endpoint::UrlSource;
 use crate::error::CliError;
 
 impl CommandError for CliError {
-    #[expect(clippy::too_many_lines, reason = "one line for each error")]
     fn exit_code(&self) -> Exit {
         match self {
             Self::NoHome
             | Self::NoTerminal
             | Self::NeedsConfirmation
             | Self::AmbiguousGuard { .. }
-            | Self::TrustOnNetwork(_)
-            | Self::NoTls(_)
-            | Self::EmptyPassword
-            | Self::UnknownHost { .. }
+            | Self::UnknownHost(_)
             | Self::MemberOfCluster { .. }
-            | Self::NoPasswords
             | Self::InvalidTime(_) => Exit::Usage,
+            Self::Access(error) if error.is_usage() => Exit::Usage,
             Self::GuardInUse { .. }
             | Self::LogInUse(_)
             | Self::DatabaseInUse(_)
@@ -63,10 +59,8 @@ impl CommandError for CliError {
             | Self::CreateDirectory { .. }
             | Self::Certificates { .. }
             | Self::InvalidLog { .. }
-            | Self::Tls(_)
+            | Self::Access(_)
             | Self::Member(_)
-            | Self::Passwords(_)
-            | Self::SetPassword(_)
             | Self::ReadDatabase(_)
             | Self::VerifyDatabase(_) => Exit::Io,
             Self::MemberDir(_) | Self::NewMistakes(_) | Self::NoChainId | Self::NoPeerList => {
@@ -109,6 +103,7 @@ impl CommandError for CliError {
             | Self::OtherNetwork { .. }
             | Self::NoMember(_)
             | Self::ChangeCluster(_)
+            | Self::Ids(_)
             | Self::UnknownSigner { .. }
             | Self::NoKnownSigner(_)
             | Self::LogFull(_)

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
 
+use crate::roles::{ObeliskArgs, PyramidArgs};
+
 /// Run a Pyralog node
 #[derive(Debug, Parser)]
 #[command(
@@ -80,6 +82,25 @@ pub(crate) enum Command {
     /// Show the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
+    /// Run a Pyramid member of a cluster: a replica of its database, which executes SQL
+    #[command(after_help = "\
+Needs a directory from `pyralog cluster create` or `add`, or creates one with --join.
+With --genesis and --node, the leader anchors the database, so rows can be proved.
+
+Examples:
+  pyralog-node pyramid ./cluster/member-1
+  pyralog-node pyramid ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
+    --member 10.0.0.2:5432,10.0.0.2:9092 --auth scram-sha-256 --no-tls")]
+    Pyramid(Box<PyramidArgs>),
+    /// Run an Obelisk member of a cluster: it issues unique ids to applications
+    #[command(after_help = "\
+The first start needs --join, and gets a worker id from the cluster. Later ones do
+not contact the cluster. Clients are not authenticated: use a private network.
+
+Examples:
+  pyralog-node obelisk ./ids --join 10.0.0.1:9092 --token-file obelisk.token \\
+    --listen 10.0.0.4:7070")]
+    Obelisk(Box<ObeliskArgs>),
 }
 
 #[derive(Debug, Subcommand)]

@@ -12,6 +12,7 @@ use pyralog_swarm::StartError;
 
 use crate::chain::{ChainStartError, ConsensusDataError, Halt};
 use crate::exit::Exit;
+use crate::roles::RoleError;
 
 /// Error that prevents a node from starting, or stops it. The operator must act.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +20,9 @@ pub enum NodeError {
     /// No data directory is configured.
     #[error("no data directory: neither HOME nor XDG_DATA_HOME is set; use --home DIR")]
     NoHome,
+    /// A Pyramid or Obelisk member cannot start or continue.
+    #[error(transparent)]
+    Role(#[from] RoleError),
     /// Neither `--dev` nor `--genesis` was given.
     #[error(
         "no network selected; use --dev for a development network, or --genesis FILE to join one"
@@ -301,6 +305,7 @@ impl NodeError {
             | Self::ShutdownTimeout { .. } => Exit::Runtime,
             Self::Open(error) => open_error_exit_code(error),
             Self::Halt(halt) => halt.exit_code(),
+            Self::Role(error) => error.exit_code(),
         }
     }
 }

@@ -28,6 +28,7 @@ mod node;
 mod peers;
 mod pool;
 mod progress;
+mod roles;
 mod rpc;
 mod run;
 mod shutdown;

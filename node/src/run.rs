@@ -22,6 +22,7 @@ use crate::home::{Home, write_text};
 use crate::inputs::{ChainSpec, load_settings, validator_key, write_files};
 use crate::node::{Node, guard_home};
 use crate::progress::show_progress;
+use crate::roles;
 use crate::shutdown::{self, Signals, run_until_stopped};
 use crate::ticker::log_chain_status;
 
@@ -35,6 +36,15 @@ const P2P_THREAD_COUNT: usize = 2;
 
 /// Executes the command line; returns when the node has stopped.
 pub fn run(args: &Args) -> Result<(), NodeError> {
+    match &args.command {
+        Some(Command::Pyramid(role)) => roles::run_pyramid(args, role),
+        Some(Command::Obelisk(role)) => roles::run_obelisk(args, role),
+        Some(Command::Config(_)) | None => run_node(args),
+    }
+}
+
+/// Runs a node of a network, or shows its configuration.
+fn run_node(args: &Args) -> Result<(), NodeError> {
     let network = ChainSpec::of(args)?;
     let home = Home::of(args, network.genesis.chain_id())?;
     if let Some(Command::Config(ConfigCommand::Show { origin })) = &args.command {
@@ -258,8 +268,12 @@ fn start_log(args: &Args, loaded: &LoadedConfig) -> Result<LogControl, NodeError
         LogFormat::Logfmt => Format::Logfmt,
         LogFormat::Json => Format::Json,
     };
+    init_log(args, format, &settings.filter)
+}
+
+pub(crate) fn init_log(args: &Args, format: Format, filter: &str) -> Result<LogControl, NodeError> {
     let has_colour = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-    logs::init(format, &log_filter(args, loaded), has_colour).map_err(NodeError::Log)
+    logs::init(format, &log_filter(args, filter), has_colour).map_err(NodeError::Log)
 }
 
 /// Reports whether to show a status line: only with human-readable logs on a terminal
@@ -271,10 +285,10 @@ fn has_status_line(args: &Args, loaded: &LoadedConfig) -> bool {
 }
 
 /// Returns the log filter; flags override the settings.
-fn log_filter(args: &Args, loaded: &LoadedConfig) -> String {
+fn log_filter(args: &Args, configured: &str) -> String {
     let filter = match (args.quiet, args.verbose) {
         (true, _) => "warn".to_owned(),
-        (false, 0) => loaded.settings().log.filter.clone(),
+        (false, 0) => configured.to_owned(),
         (false, 1) => "info,pyralog=debug".to_owned(),
         (false, _) => "debug,pyralog=trace".to_owned(),
     };
@@ -291,7 +305,7 @@ fn reload_filter(args: &Args, home: &Home, log: &LogControl) {
             return;
         }
     };
-    let filter = log_filter(args, &loaded);
+    let filter = log_filter(args, &loaded.settings().log.filter);
     match log.set_filter(&filter) {
         Ok(()) => tracing::info!(filter, "log filter reloaded"),
         Err(error) => tracing::error!("log filter not changed: {error}"),

@@ -49,7 +49,7 @@ impl Signals {
     }
 
     /// Waits for the next signal to stop the node.
-    async fn next_stop_signal(&mut self) -> &'static str {
+    pub(crate) async fn next_stop_signal(&mut self) -> &'static str {
         loop {
             if let SignalAction::Stop(signal) = self.next().await {
                 return signal;

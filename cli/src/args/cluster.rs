@@ -2,15 +2,17 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
+use pyralog_server::parse_member_addresses;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     /// Create the directories for the members of a cluster
     #[command(after_help = "\
 A cluster replicates a database, or the signing state of a validator, on several
-machines. With three members, any one may fail. Copy each directory to its machine, and start `pyralog db serve` with
-it. Clients can connect to any member.
+machines. With three members, any one may fail. Copy each directory to its
+machine, and start `pyralog-node pyramid` with it. Clients can connect to any
+member.
 
 Each directory contains the secret key of its member.
 
@@ -19,7 +21,7 @@ Examples:
     --member 10.0.0.1:5432,10.0.0.1:9092 \\
     --member 10.0.0.2:5432,10.0.0.2:9092 \\
     --member 10.0.0.3:5432,10.0.0.3:9092
-  pyralog db serve ./cluster/member-1")]
+  pyralog-node pyramid ./cluster/member-1")]
     Create(CreateCluster),
     /// Show the members of a running cluster
     #[command(after_help = "\
@@ -31,8 +33,9 @@ Examples:
     Status(ClusterDir),
     /// Add a member to a running cluster
     #[command(after_help = "\
-Creates the directory of the new member. Move it to its machine, and start `pyralog
-db serve` with it. The member copies all data, and then gets a vote.
+Creates the directory of the new member. Move it to its machine, and start it like
+the others. The member copies all data, and then gets a vote. A member of a database
+can also join by itself: see `pyralog cluster token`.
 
 To replace a machine that is lost, remove its member first, then add a new one.
 
@@ -57,6 +60,51 @@ lose its quorum, so it is safe to drain and restart one member after the other.
 Examples:
   pyralog cluster drain ./cluster/member-1 3")]
     Drain(DrainMember),
+    /// Create a join token for new members
+    #[command(after_help = "\
+Prints the token. It is reusable, and expires after one hour or once eight newer
+tokens exist. Keep it secret: a Pyramid member gets all data, and can change the
+cluster.
+
+Examples:
+  (umask 077; pyralog cluster token ./cluster/member-1 pyramid > pyramid.token)
+  pyralog-node pyramid ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
+    --member 10.0.0.2:5432,10.0.0.2:9092")]
+    Token(CreateToken),
+    /// Get unique 64-bit ids from Obelisk members
+    #[command(after_help = "\
+Prints one id on each line. If a member fails, another one issues the ids.
+
+Examples:
+  pyralog cluster ids 10.0.0.1:7070 10.0.0.2:7070 --count 3")]
+    Ids(IssueIds),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CreateToken {
+    /// Directory of any member
+    pub(crate) dir: PathBuf,
+    /// Role of the machines that join
+    #[arg(value_enum)]
+    pub(crate) role: Role,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Role {
+    /// Database replica that executes SQL
+    Pyramid,
+    /// Worker of the ID service
+    Obelisk,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct IssueIds {
+    /// Addresses of Obelisk members
+    #[arg(value_name = "HOST:PORT", required = true)]
+    pub(crate) addresses: Vec<String>,
+    /// Number of ids
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) count: u32,
 }
 
 #[derive(Debug, Args)]
@@ -75,7 +123,7 @@ pub(crate) struct AddMember {
     #[arg(
         long,
         value_name = "HOST:PORT,HOST:PORT",
-        value_parser = parse_addresses
+        value_parser = parse_member_addresses
     )]
     pub(crate) member: (String, String),
 }
@@ -104,14 +152,8 @@ pub(crate) struct CreateCluster {
     #[arg(
         long = "member",
         value_name = "HOST:PORT,HOST:PORT",
-        value_parser = parse_addresses,
+        value_parser = parse_member_addresses,
         required = true
     )]
     pub(crate) members: Vec<(String, String)>,
-}
-
-fn parse_addresses(text: &str) -> Result<(String, String), &'static str> {
-    let addresses = text.split_once(',');
-    let addresses = addresses.map(|(clients, members)| (clients.to_owned(), members.to_owned()));
-    addresses.ok_or("expected two addresses, such as 10.0.0.1:5432,10.0.0.1:9092")
 }

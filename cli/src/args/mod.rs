@@ -22,7 +22,8 @@ use clap_complete::Shell;
 
 pub(crate) use audit::{AuditDatabase, DemoCommand, MonitorDatabase, TamperRow};
 pub(crate) use cluster::{
-    AddMember, ClusterCommand, ClusterDir, CreateCluster, DrainMember, RemoveMember,
+    AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
+    RemoveMember, Role,
 };
 pub(crate) use db::{AuthMethod, CopyDatabase, DatabaseDir, DbCommand, ServeDatabase};
 pub(crate) use events::{FollowEvents, WaitApi};

@@ -1,15 +1,18 @@
 //! `pyralog cluster`: databases on several machines.
 
 use std::fmt::Write as _;
+use std::net::ToSocketAddrs as _;
 use std::path::{Path, PathBuf};
 
 use pyralog_console::{Console, Exit};
-use pyralog_server::{ClusterClient, KnownMember, MemberDir};
+use pyralog_obelisk::Client as IdClient;
+use pyralog_server::{ClusterClient, ClusterStatus, JoinRole, MemberDir};
 use serde::Serialize;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::args::{
-    AddMember, ClusterCommand, ClusterDir, CreateCluster, DrainMember, RemoveMember,
+    AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
+    RemoveMember, Role,
 };
 use crate::error::CliError;
 
@@ -41,6 +44,25 @@ struct StatusView {
     /// Number of members that may fail before the cluster stops.
     tolerated_failures: usize,
     members: Vec<MemberView>,
+    obelisks: Vec<ObeliskView>,
+}
+
+#[derive(Serialize)]
+struct ObeliskView {
+    number: u16,
+    address: String,
+    responds: bool,
+}
+
+#[derive(Serialize)]
+struct TokenView<'a> {
+    token: &'a str,
+}
+
+#[derive(Serialize)]
+struct IdsView {
+    /// As text, because JavaScript would round the numbers.
+    ids: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -67,6 +89,8 @@ pub(super) fn run(verb: &ClusterCommand, console: &Console) -> Result<Exit, CliE
         ClusterCommand::Add(args) => add(args, console)?,
         ClusterCommand::Remove(args) => remove(args, console)?,
         ClusterCommand::Drain(args) => drain(args, console)?,
+        ClusterCommand::Token(args) => create_token(args, console)?,
+        ClusterCommand::Ids(args) => issue_ids(args, console)?,
     }
     Ok(Exit::Ok)
 }
@@ -80,7 +104,7 @@ fn create(args: &CreateCluster, console: &Console) -> Result<(), CliError> {
         console.info("a cluster of two members tolerates no failure; use three");
     }
     console.info(
-        "copy each directory to its machine, and start it with: pyralog db serve DIR (for a validator: \
+        "copy each directory to its machine, and start it with: pyralog-node pyramid DIR (for a validator: \
          pyralog-node --failover DIR)",
     );
     Ok(())
@@ -88,11 +112,16 @@ fn create(args: &CreateCluster, console: &Console) -> Result<(), CliError> {
 
 /// Returns a client that uses the key in the directory of a member, and a runtime for it.
 fn connect(dir: &Path) -> Result<(ClusterClient, Runtime), CliError> {
-    let member = MemberDir::find(dir)?;
-    let member = member.ok_or_else(|| CliError::NoMember(dir.to_owned()))?;
+    Ok((ClusterClient::new(&open_dir(dir)?), start_runtime()?))
+}
+
+fn open_dir(dir: &Path) -> Result<MemberDir, CliError> {
+    MemberDir::find(dir)?.ok_or_else(|| CliError::NoMember(dir.to_owned()))
+}
+
+fn start_runtime() -> Result<Runtime, CliError> {
     let runtime = Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(CliError::Runtime)?;
-    Ok((ClusterClient::new(member), runtime))
+    runtime.map_err(CliError::Runtime)
 }
 
 fn status(args: &ClusterDir, console: &Console) -> Result<Exit, CliError> {
@@ -108,7 +137,8 @@ fn status(args: &ClusterDir, console: &Console) -> Result<Exit, CliError> {
 
 fn add(args: &AddMember, console: &Console) -> Result<(), CliError> {
     let (client, runtime) = connect(&args.dir)?;
-    let member = runtime.block_on(client.add(&args.new_dir, args.member.clone()))?;
+    let existing = open_dir(&args.dir)?;
+    let member = runtime.block_on(client.add(&existing, &args.new_dir, args.member.clone()))?;
     let dir = args.new_dir.clone();
     console.print(&format!("member {member}\n"), &AddedView { member, dir })?;
     console.info(format_args!(
@@ -121,10 +151,11 @@ fn add(args: &AddMember, console: &Console) -> Result<(), CliError> {
 fn remove(args: &RemoveMember, console: &Console) -> Result<(), CliError> {
     let (client, runtime) = connect(&args.dir)?;
     runtime.block_on(client.remove(args.number))?;
-    console.info(format_args!(
-        "removed member {}; it stops if it runs, and its directory can be deleted",
-        args.number
-    ));
+    let next = match JoinRole::of_member(args.number) {
+        JoinRole::Pyramid => "it stops if it runs, and its directory can be deleted",
+        JoinRole::Obelisk => "stop its process, and delete its directory",
+    };
+    console.info(format_args!("removed member {}; {next}", args.number));
     Ok(())
 }
 
@@ -138,8 +169,39 @@ fn drain(args: &DrainMember, console: &Console) -> Result<(), CliError> {
     )?)
 }
 
+fn create_token(args: &CreateToken, console: &Console) -> Result<(), CliError> {
+    let role = match args.role {
+        Role::Pyramid => JoinRole::Pyramid,
+        Role::Obelisk => JoinRole::Obelisk,
+    };
+    let (client, runtime) = connect(&args.dir)?;
+    let token = runtime.block_on(client.create_token(role))?.to_text();
+    Ok(console.print(&format!("{}\n", *token), &TokenView { token: &token })?)
+}
+
+fn issue_ids(args: &IssueIds, console: &Console) -> Result<(), CliError> {
+    let mut addresses = Vec::new();
+    for address in &args.addresses {
+        let resolved = address.to_socket_addrs();
+        addresses.extend(resolved.map_err(|_| CliError::UnknownHost(address.clone()))?);
+    }
+    let ids = start_runtime()?.block_on(async {
+        let (client, mut ids) = (IdClient::new(&addresses), Vec::new());
+        for _ in 0..args.count {
+            ids.push(client.issue_scarab_id().await?.get().to_string());
+        }
+        Ok::<_, CliError>(ids)
+    })?;
+    Ok(console.print(&format!("{}\n", ids.join("\n")), &IdsView { ids })?)
+}
+
 impl StatusView {
-    fn new(members: &[KnownMember]) -> Self {
+    fn new(ClusterStatus { members, obelisks }: &ClusterStatus) -> Self {
+        let obelisks = obelisks.iter().map(|known| ObeliskView {
+            number: known.member.number,
+            address: known.member.address.clone(),
+            responds: known.responds,
+        });
         let statuses = members.iter().filter_map(|known| known.status.as_ref());
         let last = statuses.map(|status| status.applied).max().unwrap_or(0);
         let members = members.iter().map(|known| MemberView {
@@ -162,6 +224,7 @@ impl StatusView {
             has_leader: members.iter().any(|member| member.is_leader),
             tolerated_failures: responding.saturating_sub(quorum),
             members,
+            obelisks: obelisks.collect(),
         }
     }
 
@@ -170,6 +233,7 @@ impl StatusView {
             .members
             .iter()
             .map(|member| member.client_address.len());
+        let widths = widths.chain(self.obelisks.iter().map(|member| member.address.len()));
         let width = widths.chain([7]).max().unwrap_or(0);
         let mut text = format!("member  {:width$}  state\n", "clients");
         for member in &self.members {
@@ -186,6 +250,19 @@ impl StatusView {
             };
             let (number, clients) = (member.number, &member.client_address);
             writeln!(text, "{number:<6}  {clients:width$}  {state}").expect(STRING);
+        }
+        for ObeliskView {
+            number,
+            address,
+            responds,
+        } in &self.obelisks
+        {
+            let state = if *responds {
+                "obelisk"
+            } else {
+                "obelisk, unreachable"
+            };
+            writeln!(text, "{number:<6}  {address:width$}  {state}").expect(STRING);
         }
         text.push_str(match (self.has_leader, self.tolerated_failures) {
             (false, _) => "no leader: an election is in progress, or a majority of the members is unreachable\n",

@@ -1,21 +1,20 @@
 //! `pyralog db serve`: serves a database to clients of `PostgreSQL`.
 
 use std::io::{self, IsTerminal as _};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::FutureExt as _;
 use pyralog_anchor::AnchorSettings;
 use pyralog_console::{Console, genesis};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::{Address, SecretKey};
-use pyralog_server::{LeaderTask, Member, MemberDir, load_keeper_key};
-use pyralog_session::{Database, PasswordError, Users};
+use pyralog_server::{Access, AccessOptions, LeaderTask, Member, MemberDir, load_keeper_key};
+use pyralog_session::{Database, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_store::Options;
-use pyralog_wire::{Authentication, Settings, Tls};
+use pyralog_wire::Settings;
 use tokio::net::TcpListener;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -24,7 +23,6 @@ use tracing_subscriber::Layer as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use zeroize::Zeroizing;
 
 use crate::args::{AuthMethod, ServeDatabase};
 use crate::context::Context;
@@ -33,9 +31,6 @@ use crate::password;
 
 /// Address for clients of a database on one machine.
 const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 25432);
-/// Time between two anchors. Too low: more fees. Too high: users wait for their proofs, or request anchors
-/// themselves.
-const ANCHOR_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Serves clients until a signal stops the process.
 pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), CliError> {
@@ -44,7 +39,11 @@ pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), Cli
     if args.peer_listen.is_some() && member.is_none() {
         return Err(CliError::NoMember(args.dir.clone()));
     }
-    let address = listen_address(args, member.as_ref())?;
+    let address = match (args.listen, &member) {
+        (Some(address), _) => address,
+        (None, Some(member)) => member.client_address()?,
+        (None, None) => LISTEN,
+    };
     let options = ServerOptions::new(args, address, context)?;
     let runtime = runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(CliError::Runtime)?;
@@ -85,24 +84,6 @@ pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), Cli
     served
 }
 
-/// Returns the address for clients.
-fn listen_address(
-    args: &ServeDatabase,
-    member: Option<&MemberDir>,
-) -> Result<SocketAddr, CliError> {
-    let (address, member) = match (args.listen, member) {
-        (Some(address), _) => return Ok(address),
-        (None, None) => return Ok(LISTEN),
-        (None, Some(member)) => (&member.member().client_address, member),
-    };
-    let resolved = address.to_socket_addrs().ok();
-    let resolved = resolved.and_then(|mut addresses| addresses.next());
-    resolved.ok_or_else(|| CliError::UnknownHost {
-        address: address.clone(),
-        number: member.member().number,
-    })
-}
-
 /// Serves clients as a member of a cluster.
 async fn serve_member(
     member: MemberDir,
@@ -125,10 +106,7 @@ async fn serve_member(
 /// Options of the server, from the command line.
 struct ServerOptions {
     dir: PathBuf,
-    auth: AuthMethod,
-    password: Option<Zeroizing<String>>,
-    tls: Option<Tls>,
-    is_tls_required: bool,
+    access: Access,
     chain: Option<Chain>,
 }
 
@@ -147,62 +125,31 @@ impl ServerOptions {
         address: SocketAddr,
         context: &Context<'_>,
     ) -> Result<Self, CliError> {
-        let is_local = address.ip().is_loopback();
-        if !is_local && args.auth == AuthMethod::Trust {
-            return Err(CliError::TrustOnNetwork(address));
-        }
-        let tls = args.tls_cert.as_ref().zip(args.tls_key.as_ref());
-        let tls = tls.map(|(certificate, key)| Tls::load(certificate, key));
-        let tls = tls.transpose()?;
-        if !is_local && tls.is_none() && !args.no_tls {
-            return Err(CliError::NoTls(address));
-        }
         let password = args.password_file.as_ref();
         let password = password.map(|path| password::read_first_line(context.console, path));
-        let password = password.transpose()?;
-        if password
-            .as_ref()
-            .is_some_and(|password| password.is_empty())
-        {
-            return Err(CliError::EmptyPassword);
-        }
+        let access = AccessOptions {
+            address,
+            needs_passwords: args.auth == AuthMethod::ScramSha256,
+            password: password.transpose()?,
+            tls_cert: args.tls_cert.clone(),
+            tls_key: args.tls_key.clone(),
+            allows_plaintext: args.no_tls,
+        };
         Ok(Self {
             dir: args.dir.clone(),
-            auth: args.auth,
-            password,
-            is_tls_required: !is_local && tls.is_some(),
-            tls,
+            access: Access::new(access)?,
             chain: Chain::new(args, context)?,
         })
     }
 
     /// Returns the settings of the server. Sets the password of the superuser, and the key that signs tree heads.
     async fn prepare(&self, database: &Database) -> Result<Settings, CliError> {
-        let password = self.password.as_ref().map(|password| password.as_str());
-        let authentication = match self.auth {
-            AuthMethod::ScramSha256 => {
-                let required = database.require_passwords(&self.dir, password).await;
-                required.map_err(|error| match error {
-                    PasswordError::Missing => CliError::NoPasswords,
-                    error => CliError::Passwords(error),
-                })?
-            }
-            AuthMethod::Trust => {
-                if let Some(password) = password {
-                    database.set_superuser_password(password).await?;
-                }
-                Authentication::Trust
-            }
-        };
+        let settings = self.access.prepare(database, &self.dir).await?;
         if self.chain.is_some() {
             // Anchors name its public key.
             database.set_signing_key(load_keeper_key(&self.dir)?);
         }
-        Ok(Settings {
-            is_tls_required: self.is_tls_required,
-            tls: self.tls.clone(),
-            ..Settings::new(authentication)
-        })
+        Ok(settings)
     }
 
     /// Returns the function that starts to anchor a database; `None` if there is no chain.
@@ -232,7 +179,7 @@ impl Chain {
 
     fn anchor_settings(&self, keeper: SecretKey) -> AnchorSettings {
         AnchorSettings {
-            interval: ANCHOR_INTERVAL,
+            interval: AnchorSettings::INTERVAL,
             keeper,
             owner: self.journal_owner,
             genesis: self.genesis.clone(),

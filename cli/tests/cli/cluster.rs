@@ -32,7 +32,7 @@ struct ProxiedNetwork {
 }
 
 /// Returns addresses with different ports that nobody uses.
-fn unused_addresses(count: usize) -> Vec<SocketAddr> {
+pub(crate) fn unused_addresses(count: usize) -> Vec<SocketAddr> {
     let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let listeners: Vec<TcpListener> = listeners.collect();
     let addresses = listeners.iter().map(TcpListener::local_addr);
@@ -45,6 +45,36 @@ pub(crate) fn client_config(port: u16) -> tokio_postgres::Config {
     config.host("127.0.0.1").port(port);
     config.user("postgres").dbname("pyralog");
     config
+}
+
+/// Sends a signal, such as `STOP`, to a process.
+pub(crate) fn send_signal(process: &Child, signal: &str) {
+    let _starting = lock_process_spawn();
+    let status = Command::new("kill")
+        .args(["-s", signal, &process.id().to_string()])
+        .status();
+    assert!(status.unwrap().success());
+}
+
+/// Runs a statement on the server with this port until it succeeds, and returns its rows as CSV.
+pub(crate) fn run_sql(shell: &Shell, port: u16, sql: &str) -> String {
+    let url = format!("postgresql://127.0.0.1:{port}/pyralog");
+    let start = Instant::now();
+    loop {
+        let run = shell.run(&["sql", "--csv", "--url", &url, "-c", sql]);
+        if run.code == 0 {
+            return run.stdout;
+        }
+        assert!(start.elapsed() < TIMEOUT, "{sql}: {run:?}");
+    }
+}
+
+/// Reports whether the log of a member says that it leads the cluster.
+pub(crate) fn is_log_of_leader(log: &str) -> bool {
+    let last = log
+        .lines()
+        .rfind(|line| line.contains(" as the leader") || line.contains("became"));
+    last.is_some_and(|line| line.contains("became"))
 }
 
 impl Cluster {
@@ -121,16 +151,17 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn shell(&self) -> &Shell {
+        &self.shell
+    }
+
     pub(crate) fn proxies(&self) -> &Proxies {
         &self.network.as_ref().unwrap().proxies
     }
 
     /// Sends a signal, such as `STOP`, to a member.
     pub(crate) fn signal(&self, member: usize, signal: &str) {
-        let pid = self.members[member].as_ref().unwrap().id().to_string();
-        let _starting = lock_process_spawn();
-        let status = Command::new("kill").args(["-s", signal, &pid]).status();
-        assert!(status.unwrap().success());
+        send_signal(self.members[member].as_ref().unwrap(), signal);
     }
 
     pub(crate) fn kill(&mut self, member: usize) {
@@ -141,15 +172,7 @@ impl Cluster {
 
     /// Runs a statement on a member until it succeeds, and returns its rows as CSV.
     pub(crate) fn sql(&self, member: usize, sql: &str) -> String {
-        let url = format!("postgresql://127.0.0.1:{}/pyralog", self.ports[member]);
-        let start = Instant::now();
-        loop {
-            let run = self.shell.run(&["sql", "--csv", "--url", &url, "-c", sql]);
-            if run.code == 0 {
-                return run.stdout;
-            }
-            assert!(start.elapsed() < TIMEOUT, "{sql}: {run:?}");
-        }
+        run_sql(&self.shell, self.ports[member], sql)
     }
 
     pub(crate) fn leader(&self) -> usize {
@@ -159,10 +182,7 @@ impl Cluster {
     pub(crate) fn find_leader(&self) -> Option<usize> {
         let leads = |member: &usize| {
             let log = self.shell.read(&format!("{member}.log"));
-            let last = log
-                .lines()
-                .rfind(|line| line.contains(" as the leader") || line.contains("became"));
-            self.members[*member].is_some() && last.is_some_and(|line| line.contains("became"))
+            self.members[*member].is_some() && is_log_of_leader(&log)
         };
         (0..self.members.len()).find(leads)
     }

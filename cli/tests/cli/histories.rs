@@ -1,8 +1,10 @@
-//! Histories of transactions in a cluster whose members are killed, paused and isolated: they must be strictly serializable.
+//! Histories of transactions in a cluster whose processes are killed, paused and isolated: they must be strictly
+//! serializable. Meanwhile, the Obelisk members must issue unique ids, and in the end a row must have a valid proof.
 //!
 //! `make cluster` repeats this with longer runs, and with pgbench as a further load.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,7 +16,8 @@ use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use self::checker::{Operation, Transaction, find_anomalies};
-use crate::cluster::{Cluster, TIMEOUT, client_config};
+use crate::cluster::{TIMEOUT, client_config};
+use crate::roles::{NODE, OBELISKS, PYRAMIDS, Roles};
 use crate::shell::lock_process_spawn;
 
 #[allow(dead_code, reason = "the tests of sessions use all of it")]
@@ -227,8 +230,29 @@ fn checker_finds_stale_reads() {
     assert!(find_stale_read(&[write(9), fresh, stale()]).is_some());
 }
 
-/// Kills, pauses or isolates one member after the other, until `end`. Returns the number of faults.
-fn inject_faults(cluster: &mut Cluster, end: Instant) -> u32 {
+/// Requests ids until `end`. Returns them, and the number of requests that have failed.
+async fn request_ids(addresses: Vec<SocketAddr>, end: Instant) -> (Vec<u64>, usize) {
+    let (mut ids, mut failure_count) = (Vec::new(), 0);
+    for first in (0..addresses.len()).cycle() {
+        if Instant::now() >= end && !ids.is_empty() {
+            break;
+        }
+        // A new client has no buffered ids, and asks another member first.
+        let client =
+            pyralog_obelisk::Client::new(&[&addresses[first..], &addresses[..first]].concat());
+        for _ in 0..500 {
+            match client.issue_scarab_id().await {
+                Ok(id) => ids.push(id.get()),
+                Err(_) => failure_count += 1,
+            }
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    (ids, failure_count)
+}
+
+/// Kills, pauses or isolates a Pyramid member and another process at a time, until `end`. Returns the number of faults.
+fn inject_faults(cluster: &mut Roles, end: Instant) -> u32 {
     let mut random = Random(std::process::id());
     let mut count = 0;
     while Instant::now() + Duration::from_secs(2) < end {
@@ -236,24 +260,24 @@ fn inject_faults(cluster: &mut Cluster, end: Instant) -> u32 {
         // Half of the faults hit the leader.
         let leader = cluster.find_leader().filter(|_| random.next(2) == 1);
         let member = leader.unwrap_or(random.next(3) as usize - 1);
+        let other = [OBELISKS.start, OBELISKS.start + 1, OBELISKS.start + 2, NODE]
+            [random.next(4) as usize - 1];
         // Some are shorter than an election, and some longer than the epoch of a gateway.
         let millis_max = if random.next(4) == 1 { 6_000 } else { 2_000 };
         let duration = Duration::from_millis(u64::from(random.next(millis_max)));
-        match count % 3 {
-            0 => {
-                cluster.kill(member);
-                thread::sleep(duration);
-                cluster.start_member(member);
+        for process in [member, other] {
+            match count % 3 {
+                0 => cluster.kill(process),
+                1 => cluster.proxies.isolate(process),
+                _ => cluster.signal(process, "STOP"),
             }
-            1 => {
-                cluster.proxies().isolate(member);
-                thread::sleep(duration);
-                cluster.proxies().heal();
-            }
-            _ => {
-                cluster.signal(member, "STOP");
-                thread::sleep(duration);
-                cluster.signal(member, "CONT");
+        }
+        thread::sleep(duration);
+        for process in [member, other] {
+            match count % 3 {
+                0 => cluster.start_process(process),
+                1 => cluster.proxies.heal(),
+                _ => cluster.signal(process, "CONT"),
             }
         }
         count += 1;
@@ -287,7 +311,7 @@ fn run_pgbench(port: u16, end: Instant) -> u64 {
 }
 
 /// Checks that each member has all acknowledged transactions of pgbench, and none in part.
-fn check_pgbench(cluster: &Cluster, acknowledged: u64) {
+fn check_pgbench(cluster: &Roles, acknowledged: u64) {
     let sql = format!(
         "SELECT count(*) >= {acknowledged}
             AND sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts)
@@ -295,7 +319,7 @@ fn check_pgbench(cluster: &Cluster, acknowledged: u64) {
             AND sum(delta) = (SELECT sum(bbalance) FROM pgbench_branches) AS ok
          FROM pgbench_history"
     );
-    for member in 0..3 {
+    for member in PYRAMIDS {
         assert_eq!(cluster.sql(member, &sql), "ok\nt\n");
     }
     println!("{acknowledged} transactions of pgbench");
@@ -303,7 +327,8 @@ fn check_pgbench(cluster: &Cluster, acknowledged: u64) {
 
 #[test]
 fn histories_are_strictly_serializable_under_faults() {
-    let mut cluster = Cluster::start_with_proxies(3);
+    let mut cluster = Roles::start();
+    cluster.fund_keeper();
     cluster.sql(
         0,
         "CREATE TABLE list (id int PRIMARY KEY, items int[] NOT NULL)",
@@ -329,7 +354,11 @@ fn histories_are_strictly_serializable_under_faults() {
     let ports = cluster.ports.iter().copied().filter(|_| has_pgbench);
     let benches = ports.map(|port| thread::spawn(move || run_pgbench(port, end)));
     let benches: Vec<_> = benches.collect();
+    let ids = runtime.spawn(request_ids(cluster.addresses[OBELISKS].to_vec(), end));
     let fault_count = inject_faults(&mut cluster, end);
+    let (ids, failure_count) = runtime.block_on(ids).unwrap();
+    println!("{} ids, {failure_count} failed requests", ids.len());
+    assert_eq!(ids.iter().collect::<BTreeSet<_>>().len(), ids.len());
     if has_pgbench {
         let counts = benches.into_iter().map(|bench| bench.join().unwrap());
         check_pgbench(&cluster, counts.sum());
@@ -338,6 +367,9 @@ fn histories_are_strictly_serializable_under_faults() {
     for client in clients {
         history.extend(runtime.block_on(client).unwrap());
     }
+
+    cluster.wait_until_healthy();
+    cluster.prove("list", 1);
 
     // Reads everything, which also decides about the transactions with an unknown outcome.
     let mut all: Vec<Operation> = (1..=LIST_COUNT).map(read).collect();

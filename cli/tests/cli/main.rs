@@ -5,6 +5,7 @@
 mod chain;
 mod cluster;
 mod db;
+mod distributed;
 mod events;
 mod fake_node;
 mod gateways;
@@ -18,6 +19,7 @@ mod node;
 mod peers;
 mod proofs;
 mod queries;
+mod roles;
 mod secrets;
 mod shell;
 mod sql;

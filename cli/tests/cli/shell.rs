@@ -81,7 +81,13 @@ impl Shell {
 
     /// Returns a command that runs the program in this directory.
     pub(crate) fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog"));
+        self.program("pyralog", args)
+    }
+
+    /// Like [`Self::command`], for any program of the workspace, which `cargo test --workspace` builds.
+    pub(crate) fn program(&self, name: &str, args: &[&str]) -> Command {
+        let mut command =
+            Command::new(PathBuf::from(env!("CARGO_BIN_EXE_pyralog")).with_file_name(name));
         command
             .args(args)
             .current_dir(self.directory.path())

@@ -174,7 +174,10 @@ fn lock_and_identify(dir: &Path) -> Result<(LockFile, Option<Identity>), OpenErr
             .map_err(io_error("reading directory", dir))?
             .file_name();
         let is_known = name.to_str().is_some_and(|name| {
-            matches!(name, LOCK | IDENTITY | IDENTITY_NEW | SCARAB | SEQUENCES)
+            matches!(
+                name,
+                LOCK | IDENTITY | IDENTITY_NEW | SCARAB | SEQUENCES | "lost+found"
+            )
         });
         if !is_known {
             return Err(not_obelisk(dir, &name));

@@ -13,6 +13,7 @@ use crate::clock::Clock;
 use crate::directory::{Directory, HighWaterMarks, MarkIncrease};
 use crate::error::{IssueError, OpenError, io_error};
 use crate::id::{BatchSize, ScarabBatch, WorkerId};
+use crate::identity::Identity;
 use crate::scarab_window::{ScarabWindow, SyncAction};
 use crate::sequence::{
     SEQUENCE_COUNT_MAX, SequenceMark, SequenceName, SequenceRange, SequenceWindow,
@@ -74,6 +75,11 @@ impl Obelisk {
             shared,
             sync_thread: Some(sync_thread),
         })
+    }
+
+    /// Returns the worker id of a directory; `None` if no worker was ever started with it.
+    pub fn find_worker(dir: &Path) -> Result<Option<WorkerId>, OpenError> {
+        Ok(Identity::read(dir)?.map(|identity| identity.worker))
     }
 
     /// Assigns another worker id to a directory that was copied, moved or restored from a

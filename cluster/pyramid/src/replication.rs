@@ -31,7 +31,7 @@ use crate::snapshot::PartitionSnapshot;
 
 /// First byte of a replicated command of a client.
 const COMMAND: u8 = 0;
-/// First byte of a replicated anchor.
+/// First byte of a replicated anchor. Entries with any other first byte do not change the partition.
 const ANCHOR: u8 = 1;
 
 /// Log that replicates the commands and anchors of a partition. Only the leader proposes them.

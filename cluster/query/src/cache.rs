@@ -22,6 +22,7 @@ use pyralog_sql::query::{History, KeyRange};
 
 use crate::error::Failure;
 use crate::key_ranges::{estimate_rows, forward};
+use crate::rewind::rewind;
 use crate::scan::Rows;
 
 /// Number of changes that are read to keep chunks. Too low: a short import empties the cache. Too high:
@@ -118,7 +119,7 @@ struct QueryVersion {
     version: LeafCount,
 }
 
-fn table_of(key: &[u8]) -> Option<ObjectId> {
+pub(crate) fn table_of(key: &[u8]) -> Option<ObjectId> {
     let id = key.first_chunk()?;
     Some(ObjectId::new(u32::from_be_bytes(*id)))
 }
@@ -308,20 +309,40 @@ impl ColumnCache {
     pub(crate) fn open(self: &Arc<Self>, rows: &Rows) -> CachedSnapshot {
         let cache = rows.history().map(|history| {
             let latest = history.retained_versions().latest;
-            let mut state = self.lock();
-            if latest > state.version {
-                state.advance(latest, history);
-            }
-            state.query += 1;
-            let reader = QueryVersion {
-                query: state.query,
-                version: latest,
-            };
-            (Arc::clone(self), reader)
+            (Arc::clone(self), self.register(latest, history))
         });
         CachedSnapshot {
             rows: Arc::clone(rows),
             cache,
+        }
+    }
+
+    /// Like [`Self::open`], for an earlier version of the snapshot. Rows without a history have only one version.
+    pub(crate) fn open_at(
+        self: &Arc<Self>,
+        rows: &Rows,
+        version: LeafCount,
+    ) -> Result<CachedSnapshot, Failure> {
+        let Some(history) = rows.history() else {
+            return Ok(CachedSnapshot::without_cache(rows));
+        };
+        Ok(CachedSnapshot {
+            rows: rewind(rows, history, version)?,
+            // The history also has later changes. They invalidate their chunks early, which is harmless.
+            cache: Some((Arc::clone(self), self.register(version, history))),
+        })
+    }
+
+    /// Registers a query that reads a version.
+    fn register(&self, version: LeafCount, history: &dyn History) -> QueryVersion {
+        let mut state = self.lock();
+        if version > state.version {
+            state.advance(version, history);
+        }
+        state.query += 1;
+        QueryVersion {
+            query: state.query,
+            version,
         }
     }
 }

@@ -58,7 +58,11 @@ fn common_prefix(one: &[u8], two: &[u8]) -> usize {
 }
 
 /// Splits a range where the keys would be if they were distributed evenly.
-fn split_range(range: &KeyRange, rows: &Rows, count: usize) -> Result<Vec<KeyRange>, Failure> {
+pub(crate) fn split_range(
+    range: &KeyRange,
+    rows: &Rows,
+    count: usize,
+) -> Result<Vec<KeyRange>, Failure> {
     let (Some(first), Some(last)) = (
         end_key(range, Direction::Forward, rows)?,
         end_key(range, Direction::Backward, rows)?,

@@ -8,6 +8,9 @@
 //! engine. It uses the operators of DataFusion (hash joins, aggregates, sorts) with expressions of its
 //! own, because those of DataFusion differ from PostgreSQL's in overflows, scales and casts.
 //!
+//! In a cluster, the engine can split a query into tasks for the [`QueryWorkers`] on other members, each of which calls
+//! [`QueryEngine::run_task`].
+//!
 //! [`ArrowRows`] writes the rows of any query as an Arrow stream, for clients.
 //!
 //! Invariants:
@@ -19,6 +22,7 @@
 mod arrow_rows;
 mod cache;
 mod decimal;
+mod distributed;
 mod dynamic_filter;
 mod error;
 mod estimate;
@@ -28,6 +32,7 @@ mod like;
 mod optimize;
 mod or_clauses;
 mod physical;
+mod rewind;
 mod row_builder;
 mod scan;
 mod sum;
@@ -47,16 +52,20 @@ use datafusion_execution::memory_pool::FairSpillPool;
 use datafusion_execution::runtime_env::RuntimeEnvBuilder;
 use datafusion_physical_plan::execute_stream;
 use futures::TryStreamExt;
+use pyralog_primitives::LeafCount;
 use pyralog_sql::columnar::{Kind, Relation, RowSource};
 use pyralog_sql::{Datum, SqlError};
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 
 pub use self::arrow_rows::{ArrowRows, NoArrowValue};
+pub use self::distributed::{Distribution, QueryWorkers, TASK_RESULT_BYTES_MAX, TaskCounts};
 pub use self::error::Failure;
 use self::expression::Canceled;
 pub use self::scan::Rows;
 use crate::cache::{CachedSnapshot, ColumnCache};
+use crate::distributed::encode_batches;
 use crate::estimate::Estimator;
 use crate::physical::Planner;
 
@@ -67,6 +76,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// Queries that run at the same time; others are left to the row engine. Too low: large reads are slow
 /// when several clients have some. Too high: together they take the memory of the node.
 pub const QUERY_COUNT_MAX: usize = 4;
+
+/// Tasks of other members that run at the same time; further ones are refused. Too low: coordinators run most
+/// tasks themselves. Too high: tasks take the memory of the node.
+const TASK_COUNT_MAX: usize = 2;
 
 /// Limits of the engine.
 #[derive(Clone, Debug)]
@@ -110,6 +123,7 @@ pub struct QueryEngine {
     runtime: Option<Runtime>,
     options: Options,
     permits: Arc<Semaphore>,
+    task_permits: Arc<Semaphore>,
     cache: Arc<ColumnCache>,
 }
 
@@ -123,12 +137,14 @@ impl QueryEngine {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(options.thread_count)
             .thread_name("pyralog-query")
+            .enable_time()
             .build()?;
         Ok(Self {
             runtime: Some(runtime),
             cache: Arc::new(ColumnCache::new(options.cache_bytes_max)),
             options,
             permits: Arc::new(Semaphore::new(QUERY_COUNT_MAX)),
+            task_permits: Arc::new(Semaphore::new(TASK_COUNT_MAX)),
         })
     }
 
@@ -148,6 +164,7 @@ impl QueryEngine {
         &self,
         relation: &Relation,
         rows: &Rows,
+        distribution: Option<Arc<Distribution>>,
         check: &mut dyn FnMut() -> Result<(), SqlError>,
     ) -> Result<RowSource, Failure> {
         let kinds = relation.columns.clone();
@@ -162,9 +179,13 @@ impl QueryEngine {
         let runtime = self.runtime.as_ref().ok_or(Failure::Unsupported)?;
         let task = runtime.spawn(async move {
             let _permit = permit;
-            // Nobody receives the result of a canceled query.
             let snapshot = Arc::new(cache.open(&rows));
-            let _ = sender.send(collect(relation, &snapshot, &options, own_canceled).await);
+            let batches = async {
+                let relation = optimize(relation, &snapshot)?;
+                collect(relation, &snapshot, &options, own_canceled, distribution).await
+            };
+            // Nobody receives the result of a canceled query.
+            let _ = sender.send(batches.await);
         });
         let batches = loop {
             match receiver.recv_timeout(CHECK_INTERVAL) {
@@ -180,6 +201,47 @@ impl QueryEngine {
             }
         };
         to_rows(batches, &kinds)
+    }
+
+    /// Runs the task of a distributed query on the rows as they were at a version, and returns its encoded result.
+    /// Dropping the future cancels the task.
+    pub async fn run_task(
+        &self,
+        relation: Relation,
+        rows: Rows,
+        version: LeafCount,
+    ) -> Result<Vec<u8>, Failure> {
+        let cache = Arc::clone(&self.cache);
+        // All tasks together have the memory of one query.
+        let options = Options {
+            memory_bytes_max: self.options.memory_bytes_max / TASK_COUNT_MAX,
+            ..self.options.clone()
+        };
+        let permit = Arc::clone(&self.task_permits).try_acquire_owned();
+        let permit = permit.map_err(|_| Failure::Unsupported)?;
+        let runtime = self.runtime.as_ref().ok_or(Failure::Unsupported)?;
+        let guard = CancelOnDrop(Canceled::default());
+        let canceled = guard.0.clone();
+        // Dropping the set aborts the task.
+        let mut task = JoinSet::new();
+        let run = async move {
+            let _permit = permit;
+            let snapshot = Arc::new(cache.open_at(&rows, version)?);
+            let schema = values::schema(&relation.columns);
+            let batches = collect(relation, &snapshot, &options, canceled, None).await?;
+            encode_batches(&schema, batches)
+        };
+        task.spawn_on(run, runtime.handle());
+        let result = task.join_next().await.and_then(Result::ok);
+        result.unwrap_or(Err(Failure::Unsupported))
+    }
+}
+
+struct CancelOnDrop(Canceled);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.set();
     }
 }
 
@@ -197,21 +259,26 @@ impl Drop for QueryEngine {
     }
 }
 
+/// Orders the joins, and drops unused columns.
+fn optimize(relation: Relation, snapshot: &CachedSnapshot) -> Result<Relation, Failure> {
+    let relation = optimize::order_joins(relation, &mut Estimator::new(snapshot))?;
+    let needed = vec![true; relation.columns.len()];
+    Ok(optimize::prune(relation, &needed).0)
+}
+
 async fn collect(
     relation: Relation,
     snapshot: &Arc<CachedSnapshot>,
     options: &Options,
     canceled: Canceled,
+    distribution: Option<Arc<Distribution>>,
 ) -> Result<Vec<RecordBatch>, Failure> {
-    let mut estimator = Estimator::new(snapshot);
-    let relation = optimize::order_joins(relation, &mut estimator)?;
-    let needed = vec![true; relation.columns.len()];
-    let (relation, _) = optimize::prune(relation, &needed);
     let mut planner = Planner {
         snapshot,
-        estimator,
+        estimator: Estimator::new(snapshot),
         thread_count: options.thread_count,
         canceled,
+        distribution,
     };
     let plan = planner.plan(relation, Vec::new())?;
     let disk = DiskManagerBuilder::default()

@@ -31,6 +31,7 @@ use pyralog_sql::columnar::{
 };
 
 use crate::cache::CachedSnapshot;
+use crate::distributed::Distribution;
 use crate::dynamic_filter::{ColumnFilter, DynamicFilter, collect_build_keys, is_supported};
 use crate::error::Failure;
 use crate::estimate::Estimator;
@@ -47,7 +48,7 @@ const SHARED_TABLE_ROWS_MAX: f64 = 200_000.0;
 /// that have no match. Too high: filters that exclude nothing cost time.
 const BUILD_SELECTIVITY_MAX: f64 = 0.9;
 
-type Plan = Arc<dyn ExecutionPlan>;
+pub(crate) type Plan = Arc<dyn ExecutionPlan>;
 
 /// Creator of the plan of one query.
 pub(crate) struct Planner<'r> {
@@ -55,6 +56,8 @@ pub(crate) struct Planner<'r> {
     pub(crate) estimator: Estimator<'r>,
     pub(crate) thread_count: usize,
     pub(crate) canceled: Canceled,
+    /// Other members that may run parts of the query.
+    pub(crate) distribution: Option<Arc<Distribution>>,
 }
 
 /// Joins all partitions.
@@ -72,6 +75,61 @@ fn sort_options(key: &SortColumn) -> SortOptions {
     }
 }
 
+fn sort(input: Plan, keys: &[SortColumn], fetch: Option<usize>) -> Result<Plan, Failure> {
+    let schema = input.schema();
+    let keys = keys.iter().map(|key| PhysicalSortExpr {
+        expr: to_column(key.column, &schema),
+        options: sort_options(key),
+    });
+    let keys = LexOrdering::new(keys).ok_or(Failure::Unsupported)?;
+    let sort = SortExec::new(keys.clone(), input).with_preserve_partitioning(true);
+    let sort: Plan = Arc::new(sort.with_fetch(fetch));
+    if sort.output_partitioning().partition_count() == 1 {
+        return Ok(sort);
+    }
+    Ok(Arc::new(
+        SortPreservingMergeExec::new(keys, sort).with_fetch(fetch),
+    ))
+}
+
+/// Merges the results that an aggregate or a sort has returned for parts of its input.
+fn merge(parts: Plan, relation: &Relation) -> Result<Plan, Failure> {
+    match &relation.step {
+        Step::Sort { keys, fetch, .. } => sort(parts, keys, *fetch),
+        // The result of each function is also its intermediate state.
+        Step::Aggregate {
+            input,
+            keys,
+            functions,
+        } => {
+            let schema = schema(&input.columns);
+            let (group, functions) = aggregate_expressions(&schema, keys, functions)?;
+            let filters = vec![None; functions.len()];
+            let (mode, group) = (AggregateMode::Final, group.as_final());
+            Ok(Arc::new(AggregateExec::try_new(
+                mode, group, functions, filters, parts, schema,
+            )?))
+        }
+        _ => Err(Failure::Unsupported),
+    }
+}
+
+/// Returns the keys and functions of an aggregate over rows with this schema.
+fn aggregate_expressions(
+    schema: &SchemaRef,
+    keys: &[usize],
+    functions: &[(AggregateFunction, Option<usize>)],
+) -> Result<(PhysicalGroupBy, Vec<Arc<AggregateFunctionExpr>>), Failure> {
+    let group = keys.iter().enumerate();
+    let group = group.map(|(index, key)| (to_column(*key, schema), format!("c{index}")));
+    let functions = functions
+        .iter()
+        .enumerate()
+        .map(|(index, (own, argument))| function(*own, *argument, schema, keys.len() + index));
+    let functions = functions.collect::<Result<_, _>>()?;
+    Ok((PhysicalGroupBy::new_single(group.collect()), functions))
+}
+
 impl Planner<'_> {
     /// Splits rows by the values of some columns.
     fn repartition(&self, plan: Plan, keys: Vec<Arc<dyn PhysicalExpr>>) -> Result<Plan, Failure> {
@@ -85,6 +143,12 @@ impl Planner<'_> {
         relation: Relation,
         filters: Vec<ColumnFilter>,
     ) -> Result<Plan, Failure> {
+        // Dynamic filters are not sent to workers.
+        if filters.is_empty()
+            && let Some(parts) = self.distribute(&relation)?
+        {
+            return merge(parts, &relation);
+        }
         let kinds = relation.columns;
         Ok(match relation.step {
             Step::Scan(scan) => {
@@ -137,19 +201,7 @@ impl Planner<'_> {
             }
             Step::Sort { input, keys, fetch } => {
                 let filters = if fetch.is_some() { Vec::new() } else { filters };
-                let input = self.plan(*input, filters)?;
-                let schema = input.schema();
-                let keys = keys.iter().map(|key| PhysicalSortExpr {
-                    expr: to_column(key.column, &schema),
-                    options: sort_options(key),
-                });
-                let keys = LexOrdering::new(keys).ok_or(Failure::Unsupported)?;
-                let sort = SortExec::new(keys.clone(), input).with_preserve_partitioning(true);
-                let sort: Plan = Arc::new(sort.with_fetch(fetch));
-                if sort.output_partitioning().partition_count() == 1 {
-                    return Ok(sort);
-                }
-                Arc::new(SortPreservingMergeExec::new(keys, sort).with_fetch(fetch))
+                sort(self.plan(*input, filters)?, &keys, fetch)?
             }
             Step::Limit {
                 input,
@@ -175,14 +227,7 @@ impl Planner<'_> {
         functions: &[(AggregateFunction, Option<usize>)],
     ) -> Result<Plan, Failure> {
         let schema = input.schema();
-        let group = keys.iter().enumerate();
-        let group = group.map(|(index, key)| (to_column(*key, &schema), format!("c{index}")));
-        let group = PhysicalGroupBy::new_single(group.collect());
-        let functions = functions
-            .iter()
-            .enumerate()
-            .map(|(index, (own, argument))| function(*own, *argument, &schema, keys.len() + index));
-        let functions = functions.collect::<Result<Vec<_>, _>>()?;
+        let (group, functions) = aggregate_expressions(&schema, keys, functions)?;
         let filters = vec![None; functions.len()];
         let aggregate = |mode, group, input| {
             let step = AggregateExec::try_new(

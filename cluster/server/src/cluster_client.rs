@@ -5,25 +5,48 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures::future::join_all;
+use pyralog_obelisk::Client as IdClient;
+use pyralog_primitives::SecretKey;
 use pyralog_raft::{MembershipError, TcpNetwork};
+use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep};
 
 use crate::member_dir::{ClusterMember, MemberDir, MemberDirError, check_address};
 use crate::membership::{MemberEntry, MemberStatus, NewMember, Request, Response, request_from};
+use crate::registry::ObeliskMember;
 
 /// Time that a change waits for a leader. Too low: it fails during an election. Too high: the user learns late
 /// that there is no quorum.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time that a drained member has to stop. Too low: the command fails although it stops. Too high: the user learns
 /// late that it hangs.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time between two attempts.
-const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Connection to the members of a cluster.
 pub struct ClusterClient {
-    dir: MemberDir,
+    /// Initial contact points. The membership may have changed since.
+    listed: Vec<ClusterMember>,
     network: TcpNetwork,
+}
+
+/// Members of a cluster, and whether they respond.
+#[derive(Clone, Debug)]
+pub struct ClusterStatus {
+    /// Members of the Raft group.
+    pub members: Vec<KnownMember>,
+    /// Obelisk members.
+    pub obelisks: Vec<KnownObelisk>,
+}
+
+/// Obelisk member, and whether it works.
+#[derive(Clone, Debug)]
+pub struct KnownObelisk {
+    /// Member.
+    pub member: ObeliskMember,
+    /// Whether it has answered the health check with an id that contains its worker id.
+    pub responds: bool,
 }
 
 /// Member, and its status if it responds.
@@ -60,11 +83,34 @@ pub enum ChangeClusterError {
     Member(#[from] MembershipError),
 }
 
+impl ChangeClusterError {
+    pub(crate) fn unexpected() -> Self {
+        Self::Rejected(
+            "unexpected response from the leader; run the same version everywhere".to_owned(),
+        )
+    }
+}
+
+async fn probe_obelisk(member: ObeliskMember) -> KnownObelisk {
+    let addresses: Vec<_> = lookup_host(&member.address)
+        .await
+        .into_iter()
+        .flatten()
+        .collect();
+    let id = IdClient::new(&addresses).issue_scarab_id().await;
+    let responds = id.is_ok_and(|id| id.worker().get() == member.number);
+    KnownObelisk { member, responds }
+}
+
 impl ClusterClient {
     /// Uses the key in the directory of a member, which may run.
-    pub fn new(dir: MemberDir) -> Self {
-        let network = TcpNetwork::new(&dir.key);
-        Self { dir, network }
+    pub fn new(dir: &MemberDir) -> Self {
+        Self::with_key(&dir.key, dir.settings.members.clone())
+    }
+
+    pub(crate) fn with_key(key: &SecretKey, listed: Vec<ClusterMember>) -> Self {
+        let network = TcpNetwork::new(key);
+        Self { listed, network }
     }
 
     async fn request_status(&self, member: &ClusterMember) -> Option<MemberStatus> {
@@ -76,8 +122,18 @@ impl ClusterClient {
     }
 
     /// Returns all members with their status.
-    pub async fn status(&self) -> Vec<KnownMember> {
-        let listed = &self.dir.settings.members;
+    pub async fn status(&self) -> ClusterStatus {
+        let members = self.members().await;
+        let statuses = members.iter().filter_map(|known| known.status.as_ref());
+        let latest = statuses.max_by_key(|status| status.applied);
+        let obelisks = latest.into_iter().flat_map(|status| &status.obelisks);
+        let obelisks = join_all(obelisks.cloned().map(probe_obelisk)).await;
+        ClusterStatus { members, obelisks }
+    }
+
+    /// Returns the members of the Raft group with their status.
+    pub(crate) async fn members(&self) -> Vec<KnownMember> {
+        let listed = &self.listed;
         let statuses = join_all(listed.iter().map(|member| self.request_status(member))).await;
         let latest = statuses.iter().flatten();
         let latest = latest.max_by_key(|status| (status.is_leader, status.applied));
@@ -109,16 +165,18 @@ impl ClusterClient {
         join_all(known).await
     }
 
-    /// Adds a member with these addresses for clients and for other members. Creates its directory.
+    /// Adds a member with these addresses for clients and for other members. Creates its directory, and
+    /// copies the keeper key from `existing`.
     pub async fn add(
         &self,
+        existing: &MemberDir,
         new_dir: &Path,
         (client_address, peer_address): (String, String),
     ) -> Result<u16, ChangeClusterError> {
         for address in [&client_address, &peer_address] {
             check_address(address).map_err(ChangeClusterError::Rejected)?;
         }
-        let new = self.dir.create_new(new_dir)?;
+        let new = existing.create_new(new_dir)?;
         let added = async {
             let member = NewMember {
                 client_address,
@@ -126,11 +184,9 @@ impl ClusterClient {
                 key: new.public_key(),
             };
             let Response::Added(number) = self.change(&Request::Add(member)).await? else {
-                return Err(ChangeClusterError::Rejected(
-                    "unexpected response".to_owned(),
-                ));
+                return Err(ChangeClusterError::unexpected());
             };
-            let members = self.status().await;
+            let members = self.members().await;
             let members = members.into_iter().map(|known| known.member).collect();
             new.complete(members)?;
             Ok(number)
@@ -151,7 +207,7 @@ impl ClusterClient {
     /// Stops a member after its open transactions, and waits until it is down.
     pub async fn drain(&self, number: u16) -> Result<(), ChangeClusterError> {
         let rejected = ChangeClusterError::Rejected;
-        let mut members = self.status().await.into_iter();
+        let mut members = self.members().await.into_iter();
         let known = members.find(|known| known.member.number == number);
         let member = known
             .ok_or_else(|| {
@@ -178,10 +234,10 @@ impl ClusterClient {
     }
 
     /// Sends a change to the leader.
-    async fn change(&self, request: &Request) -> Result<Response, ChangeClusterError> {
+    pub(crate) async fn change(&self, request: &Request) -> Result<Response, ChangeClusterError> {
         let start = Instant::now();
         loop {
-            let members = self.status().await;
+            let members = self.members().await;
             let leader = members.iter().find(|known| {
                 let status = known.status.as_ref();
                 status.is_some_and(|status| status.is_leader)

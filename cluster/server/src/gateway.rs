@@ -12,14 +12,17 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use pyralog_raft::{FORWARDED_BYTES_MAX, Group, Peer, TcpNetwork};
-use pyralog_session::{CallError, Database, Epoch, Gateway, Request, Response, Unavailable};
+use pyralog_session::{
+    CallError, Database, Epoch, Gateway, Request, Response, TaskDispatcher, Unavailable,
+};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::{info, warn};
 
 use crate::leader::{EPOCH_TIMEOUT, LocalLeader};
 use crate::membership::member_id;
-use crate::message::{Message, Reply};
+use crate::message::{Forwarded, Message, Reply};
+use crate::tasks::Coordinator;
 
 /// Time that a client waits for a leader. Too low: clients fail during an election. Too high: they notice
 /// late that the cluster has no quorum.
@@ -42,6 +45,7 @@ pub(crate) struct MemberGateway {
     group: Group,
     network: TcpNetwork,
     local: LocalLeader,
+    coordinator: Coordinator,
     state: watch::Sender<State>,
 }
 
@@ -66,6 +70,7 @@ impl State {
 impl MemberGateway {
     pub(crate) fn new(number: u16, group: Group, network: TcpNetwork, local: LocalLeader) -> Self {
         Self {
+            coordinator: Coordinator::new(network.clone()),
             number,
             group,
             network,
@@ -195,8 +200,8 @@ impl MemberGateway {
             return Ok(self.local.on_message(self.number, message).await);
         }
         let class = message.class();
-        let encoded = borsh::to_vec(&message).map_err(|_| CallError::TooLarge)?;
-        drop(message);
+        let encoded =
+            borsh::to_vec(&Forwarded::Leader(message)).map_err(|_| CallError::TooLarge)?;
         if encoded.len() > FORWARDED_BYTES_MAX {
             return Err(CallError::TooLarge);
         }
@@ -256,6 +261,13 @@ impl MemberGateway {
 }
 
 impl Gateway for MemberGateway {
+    fn task_dispatcher(&self) -> Box<dyn TaskDispatcher> {
+        Box::new(
+            self.coordinator
+                .select_participants(self.number, self.group.status()),
+        )
+    }
+
     fn epoch(&self) -> BoxFuture<'_, Result<Epoch, Unavailable>> {
         self.wait_for_epoch(Instant::now() + LEADER_TIMEOUT).boxed()
     }

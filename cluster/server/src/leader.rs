@@ -13,14 +13,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::FutureExt as _;
-use futures::future::BoxFuture;
 use pyralog_pyramid::CommandLog as _;
-use pyralog_raft::{Group, MemberId, RequestHandler, SERVICE_BYTES_MAX};
+use pyralog_raft::{Group, SERVICE_BYTES_MAX};
 use pyralog_session::{Database, Epoch, LeaderService, PeerNotification, Request};
-use tokio::runtime::Handle;
 use tokio::sync::{Notify, RwLock, watch};
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
@@ -38,9 +34,6 @@ const QUEUE_LENGTH_MAX: usize = 10_000;
 /// Time that a leader that stops waits for the transactions of other members. Too low: they fail. Too high: a long
 /// one delays all new ones.
 const LOCK_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// Length from which a request is handled on a thread of its own. Too low: more hand-overs. Too high: heartbeats wait
-/// while it is decoded and hashed.
-const LARGE_REQUEST_BYTES: usize = 256 << 10;
 /// Interval at which the leader polls full queues, and locks while it drains.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -69,7 +62,7 @@ struct Registration {
     has_notifications: Notify,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -289,27 +282,5 @@ impl LocalLeader {
             return Reply::Ended;
         };
         leader.handle(member, message).await.unwrap_or(Reply::Ended)
-    }
-}
-
-impl RequestHandler for LocalLeader {
-    fn handle(&self, from: MemberId, request: Vec<u8>) -> BoxFuture<'static, Vec<u8>> {
-        let (leader, is_large) = (self.clone(), request.len() >= LARGE_REQUEST_BYTES);
-        let reply = async move {
-            let member = u16::try_from(from.get()).ok()?;
-            let message = borsh::from_slice(&request).ok()?;
-            drop(request);
-            Some(leader.on_message(member, message).await)
-        };
-        // Spawned so that it may block, and a commit completes even if the connection closes.
-        let reply = if is_large {
-            spawn_blocking(|| Handle::current().block_on(reply))
-        } else {
-            tokio::spawn(reply)
-        };
-        let reply = reply.map(|reply| reply.ok().flatten().unwrap_or(Reply::Ended));
-        reply
-            .map(|reply| borsh::to_vec(&reply).expect("writing to memory cannot fail"))
-            .boxed()
     }
 }

@@ -12,6 +12,8 @@
 //! | 4. at `COMMIT`, the leader proposes the write set | `Leader::handle` → `RaftLog::propose` | `leader.rs`, `raft_log.rs` |
 //! | 5. all members apply it | `Replica::apply` | `replica.rs` |
 //!
+//! Members also run parts of each other's large queries (`tasks.rs`). New machines join with a token (`join.rs`).
+//!
 //! If the leader fails, the others elect a new one within a few seconds. Their sessions continue; transactions
 //! that held locks fail with `40001`.
 //!
@@ -25,8 +27,11 @@
 //! return under its old number: it could vote twice. Missing data are detected, also in a copy from before the
 //! first start; older data are not.
 
+mod access;
 mod cluster_client;
+mod forwarded;
 mod gateway;
+mod join;
 mod leader;
 mod leadership;
 mod member;
@@ -36,11 +41,21 @@ mod message;
 mod raft_log;
 mod raft_member;
 mod refuse;
+mod registry;
 mod replica;
+mod tasks;
 
-pub use cluster_client::{ChangeClusterError, ClusterClient, KnownMember};
+pub use access::{Access, AccessError, AccessOptions};
+pub use cluster_client::{
+    ChangeClusterError, ClusterClient, ClusterStatus, KnownMember, KnownObelisk,
+};
+pub use join::{InvalidToken, JoinError, JoinToken};
 pub use leadership::LeaderTask;
 pub use member::{Member, MemberError};
-pub use member_dir::{ClusterMember, ClusterSettings, MemberDir, MemberDirError, load_keeper_key};
+pub use member_dir::{
+    ClusterMember, ClusterSettings, MemberDir, MemberDirError, create_empty_dir, load_keeper_key,
+    parse_member_addresses,
+};
 pub use membership::{MemberEntry, MemberStatus};
 pub use raft_member::RaftMember;
+pub use registry::{JoinRole, ObeliskMember};

@@ -17,6 +17,7 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
+use crate::forwarded::ForwardedHandler;
 use crate::gateway::{LEADER_TIMEOUT, MemberGateway};
 use crate::leader::LocalLeader;
 use crate::leadership::{LeaderTask, Leadership};
@@ -25,6 +26,7 @@ use crate::raft_log::RaftLog;
 use crate::raft_member::RaftMember;
 use crate::refuse::refuse_clients;
 use crate::replica::Replica;
+use crate::tasks::QueryWorker;
 
 /// Interval at which the member checks whether it can continue. Too low: CPU time. Too high: it stops late.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -87,6 +89,7 @@ pub struct Member {
     log: Arc<RaftLog>,
     replica: Replica,
     leader: LocalLeader,
+    worker: QueryWorker,
     /// Database, while it is open.
     database: watch::Sender<Option<WeakDatabase>>,
 }
@@ -99,11 +102,20 @@ impl Member {
         let log = Arc::new(RaftLog::new());
         let cluster = ClusterId::new(dir.settings.id);
         let replica = Replica::open(&dir.path, cluster, Arc::clone(&log))?;
-        let raft = RaftMember::start(&dir, Arc::new(replica.clone())).await?;
+        let raft = RaftMember::start_with_registry(
+            &dir,
+            Arc::new(replica.clone()),
+            Some(replica.registry()),
+        )
+        .await?;
         log.set_group(raft.group.clone());
         let leader = LocalLeader::default();
-        raft.host.set_forwarded_handler(Arc::new(leader.clone()));
         let (database, open) = watch::channel(None);
+        let worker = QueryWorker::new(open.clone());
+        raft.host.set_forwarded_handler(Arc::new(ForwardedHandler {
+            leader: leader.clone(),
+            worker: worker.clone(),
+        }));
         tokio::spawn(purge_erased_data(raft.group.clone(), replica.clone(), open));
         Ok(Self {
             dir,
@@ -111,6 +123,7 @@ impl Member {
             log,
             replica,
             leader,
+            worker,
             database,
         })
     }
@@ -177,6 +190,8 @@ impl Member {
             };
             let served = serve_clients(listener, database, &*gateway, &prepare, ended).await;
             gateway.close().await;
+            self.database.send_replace(None);
+            self.worker.cancel_all();
             if let Some(leader) = self.leader.get() {
                 leader.drain().await;
             }

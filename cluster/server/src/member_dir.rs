@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
-use std::net::SocketAddr;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::text::decode_hex_array;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
-use pyralog_raft::MemberId;
+use pyralog_raft::{ADDRESS_BYTES_MAX, MemberId};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -22,6 +22,8 @@ const MEMBER: &str = "member-";
 const NEW_SETTINGS: &str = "cluster.toml.new";
 /// Secret key of the member.
 const KEY: &str = "member.key";
+/// Secret key of a member that has not completed joining its cluster.
+const JOINING_KEY: &str = "joining.key";
 /// Secret key that pays for anchors. All members have the same, because each can become the leader.
 const KEEPER_KEY: &str = "keeper.key";
 /// Exists until the first start of the member is complete.
@@ -37,6 +39,9 @@ const REMOVED: &str = "removed";
 /// Maximum number of members of a cluster. Too low: fewer failures are tolerated. Too high: commits wait for
 /// more members.
 pub(crate) const MEMBER_COUNT_MAX: usize = 9;
+
+/// Seed of a secret key.
+pub(crate) type Seed = Zeroizing<[u8; SecretKey::SEED_BYTES]>;
 
 /// Members of a cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -110,8 +115,21 @@ pub enum MemberDirError {
     )]
     OfValidator(PathBuf),
     /// The member belongs to the cluster of a database.
-    #[error("{} belongs to the cluster of a database; start it with pyralog db serve", .0.display())]
+    #[error("{} belongs to the cluster of a database; start it with pyralog-node pyramid", .0.display())]
     OfDatabase(PathBuf),
+    /// The directory for a new member has other files.
+    #[error("{} is not empty; name a new directory for the member", .0.display())]
+    NotEmpty(PathBuf),
+    /// The address of the member cannot be resolved.
+    #[error(
+        "cannot find the address {address} of member {number}; name one of this machine with --listen"
+    )]
+    UnknownHost {
+        /// Host and port.
+        address: String,
+        /// Number of the member.
+        number: u16,
+    },
     /// The member was removed from its cluster.
     #[error("member {number} was removed from its cluster; delete {}", path.display())]
     Removed {
@@ -178,8 +196,7 @@ impl MemberDir {
         let mut keys = Vec::with_capacity(addresses.len());
         let mut members = Vec::with_capacity(addresses.len());
         for ((clients, peers), number) in addresses.iter().zip(1..) {
-            let mut seed = Zeroizing::new([0; SecretKey::SEED_BYTES]);
-            fill_random(&mut *seed)?;
+            let seed = random_seed()?;
             members.push(ClusterMember {
                 number,
                 client_address: clients.clone(),
@@ -188,8 +205,7 @@ impl MemberDir {
             });
             keys.push(seed);
         }
-        let mut keeper = Zeroizing::new([0; SecretKey::SEED_BYTES]);
-        fill_random(&mut *keeper)?;
+        let keeper = random_seed()?;
         let keeper = encode_seed(&keeper);
         let mut id = [0; Hash::BYTES];
         fill_random(&mut id)?;
@@ -221,6 +237,7 @@ impl MemberDir {
         }
         let parts = [SETTINGS, KEY];
         let exists = parts.iter().any(|part| path.join(part).exists());
+        let exists = exists && !path.join(JOINING_KEY).exists();
         let found = exists.then(|| Self::open(path)).transpose()?;
         match found {
             Some(found) if path.join(REMOVED).exists() => Err(found.removed()),
@@ -255,8 +272,7 @@ impl MemberDir {
     pub(crate) fn create_new(&self, path: &Path) -> Result<PreparedMember, MemberDirError> {
         let keeper = self.path.join(KEEPER_KEY);
         let keeper = fs::read_to_string(&keeper).map_err(io_error("read", &keeper))?;
-        let mut seed = Zeroizing::new([0; SecretKey::SEED_BYTES]);
-        fill_random(&mut *seed)?;
+        let seed = random_seed()?;
         Ok(PreparedMember {
             dir: NewMemberDir::create(path, seed)?,
             cluster: self.settings.id,
@@ -296,6 +312,17 @@ impl MemberDir {
     pub fn member(&self) -> &ClusterMember {
         let member = self.settings.member(self.number);
         member.expect("it was found when the directory was read")
+    }
+
+    /// Resolves the address of this member for clients.
+    pub fn client_address(&self) -> Result<SocketAddr, MemberDirError> {
+        let address = &self.member().client_address;
+        let resolved = address.to_socket_addrs().ok();
+        let resolved = resolved.and_then(|mut addresses| addresses.next());
+        resolved.ok_or_else(|| MemberDirError::UnknownHost {
+            address: address.clone(),
+            number: self.number,
+        })
     }
 
     /// Reports whether the member has never completed a start.
@@ -353,14 +380,11 @@ pub(crate) fn has_bootstrap_mark(dir: &Path, other: MemberId) -> bool {
 /// New directory of a member, with its key in memory.
 struct NewMemberDir {
     path: PathBuf,
-    seed: Zeroizing<[u8; SecretKey::SEED_BYTES]>,
+    seed: Seed,
 }
 
 impl NewMemberDir {
-    fn create(
-        path: &Path,
-        seed: Zeroizing<[u8; SecretKey::SEED_BYTES]>,
-    ) -> Result<Self, MemberDirError> {
+    fn create(path: &Path, seed: Seed) -> Result<Self, MemberDirError> {
         let mut builder = fs::DirBuilder::new();
         builder.mode(0o700);
         builder.create(path).map_err(io_error("create", path))?;
@@ -409,6 +433,68 @@ impl PreparedMember {
     }
 }
 
+/// Creates the directory of a new member. An existing one must be empty, like the root of a new file system.
+pub fn create_empty_dir(path: &Path) -> Result<(), MemberDirError> {
+    fs::create_dir_all(path).map_err(io_error("create", path))?;
+    let mut entries = fs::read_dir(path).map_err(io_error("read", path))?;
+    if entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")) {
+        return Ok(());
+    }
+    Err(MemberDirError::NotEmpty(path.to_owned()))
+}
+
+/// Directory of a member that joins with a token. Renaming its key to `member.key` completes the join.
+pub(crate) struct JoiningDir {
+    path: PathBuf,
+    key: PublicKey,
+}
+
+impl JoiningDir {
+    /// Creates the directory and the key, or reads those of an earlier attempt.
+    pub(crate) fn open(path: &Path) -> Result<Self, MemberDirError> {
+        let file = path.join(JOINING_KEY);
+        // A crash may have left the file empty.
+        if file.metadata().is_ok_and(|file| file.len() == 0) {
+            fs::remove_file(&file).map_err(io_error("delete", &file))?;
+        }
+        if !file.exists() {
+            create_empty_dir(path)?;
+            let private = fs::Permissions::from_mode(0o700);
+            fs::set_permissions(path, private).map_err(io_error("restrict access to", path))?;
+            write_new(&file, &encode_seed(&*random_seed()?))?;
+            sync_dir(path)?;
+        }
+        let (path, key) = (path.to_owned(), read_key(&file)?.public_key());
+        Ok(Self { path, key })
+    }
+
+    pub(crate) fn public_key(&self) -> PublicKey {
+        self.key
+    }
+
+    /// Writes the files of the member after the cluster has added it.
+    pub(crate) fn complete(
+        self,
+        settings: &ClusterSettings,
+        keeper: &Seed,
+    ) -> Result<(), MemberDirError> {
+        let keeper = encode_seed(keeper);
+        for (name, content) in [
+            (SETTINGS, &*settings.to_text()),
+            (KEEPER_KEY, &keeper),
+            (UNUSED, ""),
+        ] {
+            // An earlier attempt may have written it.
+            let _ = fs::remove_file(self.path.join(name));
+            write_new(&self.path.join(name), content)?;
+        }
+        sync_dir(&self.path)?;
+        let key = self.path.join(KEY);
+        fs::rename(self.path.join(JOINING_KEY), &key).map_err(io_error("create", &key))?;
+        sync_dir(&self.path)
+    }
+}
+
 fn sync_dir(path: &Path) -> Result<(), MemberDirError> {
     let synced = fs::File::open(path).and_then(|dir| dir.sync_all());
     synced.map_err(io_error("sync", path))
@@ -439,11 +525,21 @@ pub(crate) fn check_members(members: &[ClusterMember]) -> Result<(), String> {
 pub(crate) fn check_address(address: &str) -> Result<(), String> {
     let port = address.rsplit_once(':');
     let port = port.map(|(_, port)| port.parse::<u16>());
-    let is_plain = !address.contains([',', ' ', '/']);
-    if is_plain && matches!(port, Some(Ok(1..))) {
+    let is_plain = address
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || ".-_:[]%".contains(letter));
+    if is_plain && address.len() <= ADDRESS_BYTES_MAX && matches!(port, Some(Ok(1..))) {
         return Ok(());
     }
     Err(format!("{address} is not a host with a port"))
+}
+
+/// Parses `CLIENT_ADDRESS,PEER_ADDRESS`.
+pub fn parse_member_addresses(text: &str) -> Result<(String, String), String> {
+    let addresses = text.split_once(',');
+    let (clients, members) =
+        addresses.ok_or("expected two addresses, such as 10.0.0.1:5432,10.0.0.1:9092")?;
+    Ok((clients.to_owned(), members.to_owned()))
 }
 
 /// Reads the key that pays for the anchors of a database. Creates it, unless the directory is that of a member:
@@ -451,8 +547,7 @@ pub(crate) fn check_address(address: &str) -> Result<(), String> {
 pub fn load_keeper_key(database: &Path) -> Result<SecretKey, MemberDirError> {
     let path = database.join(KEEPER_KEY);
     if !path.exists() && !database.join(KEY).exists() {
-        let mut seed = Zeroizing::new([0; SecretKey::SEED_BYTES]);
-        fill_random(&mut *seed)?;
+        let seed = random_seed()?;
         write_new(&path, &encode_seed(&seed))?;
     }
     read_key(&path)
@@ -470,6 +565,12 @@ fn read_key(path: &Path) -> Result<SecretKey, MemberDirError> {
 
 fn encode_seed(seed: &[u8; SecretKey::SEED_BYTES]) -> Zeroizing<String> {
     Zeroizing::new(format!("{}\n", Hash::new(*seed)))
+}
+
+pub(crate) fn random_seed() -> Result<Seed, MemberDirError> {
+    let mut seed = Seed::default();
+    fill_random(&mut *seed)?;
+    Ok(seed)
 }
 
 fn fill_random(bytes: &mut [u8]) -> Result<(), MemberDirError> {

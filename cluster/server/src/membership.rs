@@ -22,21 +22,22 @@ use std::time::Duration;
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, join_all};
-use pyralog_obelisk::WorkerId;
-use pyralog_primitives::PublicKey;
+use pyralog_primitives::{Hash, PublicKey};
 use pyralog_raft::{
     Group, GroupStatus, Member as RaftMember, MemberId, MembershipError, Peer, RequestHandler,
     Role, TcpNetwork,
 };
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
+use crate::join::{Admission, now};
 use crate::member_dir::{
     ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, check_members, has_bootstrap_mark,
     mark_bootstrapped,
 };
+use crate::registry::{JoinRole, OBELISK_WORKER_ID_MIN, ObeliskMember, Registry, RegistryCommand};
 
 /// Interval at which the member polls the membership. Too low: CPU time. Too high: new members wait.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -69,10 +70,25 @@ pub(crate) enum Request {
     MarkBootstrapped,
     /// Asks whether the sender has ever announced that.
     IsBootstrapped,
+    /// Registers the public key of a new join token.
+    AddToken(PublicKey, JoinRole),
+    /// Adds the holder of a token as a replica. Can be repeated.
+    JoinPyramid(NewMember),
+    /// Assigns a worker id to the holder of a token, which has this address.
+    JoinObelisk(String),
+}
+
+impl Request {
+    fn is_change(&self) -> bool {
+        !matches!(
+            self,
+            Self::Status | Self::Leave | Self::MarkBootstrapped | Self::IsBootstrapped
+        )
+    }
 }
 
 /// Member without a number.
-#[derive(BorshSerialize, BorshDeserialize)]
+#[derive(Clone, BorshSerialize, BorshDeserialize)]
 pub(crate) struct NewMember {
     pub(crate) client_address: String,
     pub(crate) peer_address: String,
@@ -88,6 +104,7 @@ pub(crate) enum Response {
     NotLeader,
     Failed(String),
     IsBootstrapped(bool),
+    Admitted(Admission),
 }
 
 /// State of a cluster as one member sees it.
@@ -101,6 +118,8 @@ pub struct MemberStatus {
     pub applied: u64,
     /// All members. Those without a vote do not have all data yet.
     pub members: Vec<MemberEntry>,
+    /// Obelisk members.
+    pub obelisks: Vec<ObeliskMember>,
 }
 
 /// Member and its role in Raft: voter or learner.
@@ -148,6 +167,11 @@ pub(crate) struct Membership {
     pub(crate) must_stop: watch::Sender<bool>,
     pub(crate) is_draining: Arc<AtomicBool>,
     pub(crate) dir: PathBuf,
+    pub(crate) cluster: Hash,
+    /// Held while the members of the group change.
+    pub(crate) changing: Arc<Mutex<()>>,
+    /// `None` in the cluster of a validator.
+    pub(crate) registry: Option<watch::Receiver<Registry>>,
 }
 
 impl RequestHandler for Membership {
@@ -178,11 +202,10 @@ impl From<MembershipError> for Response {
 
 impl Membership {
     async fn respond(&self, from: MemberId, request: Request) -> Response {
-        let is_change = matches!(
-            request,
-            Request::Add(_) | Request::Remove(_) | Request::Drain
-        );
-        if is_change && !self.group.status().members.contains_key(&from) {
+        if u16::try_from(from.get()).is_err() {
+            return self.respond_to_guest(from, request).await;
+        }
+        if request.is_change() && !self.group.status().members.contains_key(&from) {
             return Response::Failed(format!("member {from} was removed from the cluster"));
         }
         let changed = match request {
@@ -202,8 +225,18 @@ impl Membership {
             Request::IsBootstrapped => {
                 return Response::IsBootstrapped(has_bootstrap_mark(&self.dir, from));
             }
-            Request::Add(_) | Request::Remove(_) if !self.group.confirm_leadership().await => {
-                return Response::NotLeader;
+            Request::JoinPyramid(_) | Request::JoinObelisk(_) => {
+                return Response::Failed("joining requires a join token".to_owned());
+            }
+            _ if !self.group.confirm_leadership().await => return Response::NotLeader,
+            Request::AddToken(key, role) => {
+                self.add_token(key, role).await.map(|()| Response::Done)
+            }
+            Request::Remove(number @ OBELISK_WORKER_ID_MIN..) => {
+                let removed = self
+                    .change_registry(RegistryCommand::RemoveObelisk { number })
+                    .await;
+                removed.map(|_| Response::Done)
             }
             Request::Add(member) => self.add(member).await.map(Response::Added),
             Request::Remove(number) => self.remove(number).await.map(|()| Response::Done),
@@ -211,7 +244,7 @@ impl Membership {
         changed.unwrap_or_else(Response::from)
     }
 
-    async fn status(&self) -> MemberStatus {
+    pub(crate) async fn status(&self) -> MemberStatus {
         let status = self.group.status();
         let is_leader = status.role == Role::Leader
             && timeout(RESPONSE_TIMEOUT / 2, self.group.confirm_leadership()).await == Ok(true);
@@ -227,11 +260,13 @@ impl Membership {
             is_draining: self.is_draining.load(Ordering::SeqCst) || *self.must_stop.borrow(),
             applied: status.applied.map_or(0, |applied| applied.index),
             members: members.collect(),
+            obelisks: self.registry().obelisks,
         }
     }
 
     /// Adds a member without a vote, and returns its number.
-    async fn add(&self, new: NewMember) -> Result<u16, MembershipError> {
+    pub(crate) async fn add(&self, new: NewMember) -> Result<u16, MembershipError> {
+        let _changing = self.changing.lock().await;
         let rejected = |cause: String| Err(MembershipError::Rejected(cause));
         let status = self.group.status();
         if status.members.len() >= MEMBER_COUNT_MAX {
@@ -242,7 +277,7 @@ impl Membership {
         let number = self.group.unused_member_id();
         let number = number.map_err(|error| MembershipError::Rejected(error.to_string()))?;
         let number = u16::try_from(number.get()).ok();
-        let Some(number) = number.filter(|number| WorkerId::new(*number).is_some()) else {
+        let Some(number) = number.filter(|number| *number < OBELISK_WORKER_ID_MIN) else {
             return rejected("all numbers for members were used; create a new cluster".to_owned());
         };
         let member = ClusterMember {
@@ -256,6 +291,15 @@ impl Membership {
         let members: Vec<_> = members.chain([member.clone()]).collect();
         check_members(&members).map_err(MembershipError::Rejected)?;
         self.group.add_learner(member.to_peer()?).await?;
+        // The status follows asynchronously, and the next change depends on it.
+        let is_listed = async {
+            while !self.group.status().members.contains_key(&member_id(number)) {
+                sleep(INTERVAL / 10).await;
+            }
+        };
+        timeout(RESPONSE_TIMEOUT, is_listed)
+            .await
+            .map_err(|_| MembershipError::Unknown)?;
         info!(
             member = number,
             "added a learner; it becomes a voter when it has caught up"
@@ -264,6 +308,7 @@ impl Membership {
     }
 
     async fn remove(&self, number: u16) -> Result<(), MembershipError> {
+        let _changing = self.changing.lock().await;
         let id = member_id(number);
         let status = self.group.status();
         let Some(removed) = status.members.get(&id).cloned() else {
@@ -430,8 +475,12 @@ impl Membership {
             let allowed = settings.members.iter().chain(&introduced);
             let allowed = allowed.map(|member| (member_id(member.number), member.key));
             self.network.set_members(allowed);
+            let registry = self.registry();
+            let tokens = registry.valid_tokens(now());
+            self.network
+                .set_guests(tokens.map(|(id, token)| (id, token.key)));
             if status.role == Role::Leader {
-                self.promote_learners(&status).await;
+                self.promote_learners().await;
             } else if next_check <= Instant::now() {
                 self.check_removal(&settings.members).await;
                 next_check = Instant::now() + REMOVAL_CHECK_INTERVAL;
@@ -472,7 +521,11 @@ impl Membership {
         members.into_values().collect()
     }
 
-    async fn promote_learners(&self, status: &GroupStatus) {
+    async fn promote_learners(&self) {
+        let Ok(_changing) = self.changing.try_lock() else {
+            return;
+        };
+        let status = self.group.status();
         let last = status.last_index.unwrap_or(0);
         let learners = status.members.keys();
         let learners = learners.filter(|id| !status.voters.contains(id));
@@ -513,11 +566,10 @@ pub(crate) async fn request_from(
     peer: Peer,
     request: &Request,
 ) -> std::io::Result<Response> {
-    let limit = match request {
-        Request::Add(_) | Request::Remove(_) | Request::Drain => CHANGE_TIMEOUT,
-        Request::Status | Request::Leave | Request::MarkBootstrapped | Request::IsBootstrapped => {
-            RESPONSE_TIMEOUT
-        }
+    let limit = if request.is_change() {
+        CHANGE_TIMEOUT
+    } else {
+        RESPONSE_TIMEOUT
     };
     let request = borsh::to_vec(request).expect("writing to memory cannot fail");
     let response = timeout(limit, network.send_request(peer, request)).await??;

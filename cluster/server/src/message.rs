@@ -1,8 +1,30 @@
-//! Messages between gateways and the leader.
+//! Messages between gateways and the leader, and between the members that run a distributed query.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_raft::ConnectionClass;
-use pyralog_session::{Epoch, PeerNotification, Request, Response};
+use pyralog_session::{Epoch, PeerNotification, QueryTask, Request, Response};
+
+/// Request of another member: a message for the leader, or a query task.
+#[derive(Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Forwarded {
+    /// Message to the leader. The response is a [`Reply`].
+    Leader(Message),
+    /// Task of a distributed query, with an id that is unique for its sender. The response is its result, or empty.
+    RunTask(u64, QueryTask),
+    /// Cancels a task. The response is empty.
+    CancelTask(u64),
+}
+
+impl Forwarded {
+    /// Reports whether an encoded request has the first variant.
+    pub(crate) fn is_for_leader(encoded: &[u8]) -> bool {
+        encoded.starts_with(&[0])
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        borsh::to_vec(self).expect("writing to memory cannot fail")
+    }
+}
 
 /// Message of a gateway.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]

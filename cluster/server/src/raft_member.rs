@@ -16,6 +16,7 @@ use crate::member::MemberError;
 use crate::member_dir::{ClusterMember, MemberDir};
 use crate::membership::{Membership, is_bootstrapped, member_id};
 use crate::raft_log::LEASE;
+use crate::registry::Registry;
 
 /// The only group.
 const GROUP: GroupId = GroupId::new(1);
@@ -37,6 +38,15 @@ impl RaftMember {
     pub async fn start(
         dir: &MemberDir,
         machine: Arc<dyn StateMachine>,
+    ) -> Result<Self, MemberError> {
+        Self::start_with_registry(dir, machine, None).await
+    }
+
+    /// Like [`Self::start`]. If the state machine has a registry, other machines can join with tokens.
+    pub(crate) async fn start_with_registry(
+        dir: &MemberDir,
+        machine: Arc<dyn StateMachine>,
+        registry: Option<watch::Receiver<Registry>>,
     ) -> Result<Self, MemberError> {
         Self::check_data(dir, &[])?;
         // The directory may be a copy from before the first start.
@@ -79,6 +89,9 @@ impl RaftMember {
             must_stop: watch::Sender::new(false),
             is_draining: Arc::default(),
             dir: dir.path.clone(),
+            cluster: dir.settings.id,
+            changing: Arc::default(),
+            registry,
         };
         host.set_service(Arc::new(membership.clone()));
         dir.mark_used()?;

@@ -2,6 +2,8 @@
 //!
 //! Snapshots are copies of all files. A received one is complete and on the disk before it takes the place
 //! of the database, by one atomic exchange of two directories.
+//!
+//! The registry is stored in the same row as the applied log position, so both are updated atomically.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -11,8 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use borsh::BorshDeserialize as _;
 use bytes::Bytes;
-use pyralog_primitives::codec::Canonical as _;
 use pyralog_pyramid::{ClusterId, PartitionId, Pyramid};
 use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
 use pyralog_session::ROWS;
@@ -23,6 +25,7 @@ use tokio::task::block_in_place;
 
 use crate::member::MemberError;
 use crate::raft_log::RaftLog;
+use crate::registry::{Registry, RegistryCommand};
 
 /// Partition with all tables.
 const PARTITION: PartitionId = PartitionId::new(0);
@@ -48,6 +51,8 @@ struct Parts {
     /// `None` after a snapshot could not be opened. Locked while commands are applied, so that a snapshot
     /// has the position of its rows.
     pyramid: Mutex<Option<Arc<Pyramid>>>,
+    /// Copy of the stored registry. Changes only while `pyramid` is locked.
+    registry: watch::Sender<Registry>,
     next_snapshot: AtomicU64,
     /// Number of snapshots that have replaced the rows.
     installed_count: AtomicU64,
@@ -68,6 +73,7 @@ impl Replica {
             cluster,
             log,
             pyramid: Mutex::default(),
+            registry: watch::Sender::default(),
             next_snapshot: AtomicU64::new(0),
             installed_count: AtomicU64::new(0),
             is_installing: watch::Sender::new(false),
@@ -82,6 +88,10 @@ impl Replica {
         // A long command or a snapshot may hold the lock for seconds.
         let pyramid = block_in_place(|| self.0.lock().clone());
         pyramid.ok_or_else(not_open)
+    }
+
+    pub(crate) fn registry(&self) -> watch::Receiver<Registry> {
+        self.0.registry.subscribe()
     }
 
     /// Returns whether a snapshot replaces the rows now. It needs the database to be closed.
@@ -110,6 +120,20 @@ fn delete_snapshots(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the last applied log position, and the registry at that position.
+fn read_position(pyramid: &Pyramid) -> io::Result<(Option<Applied>, Registry)> {
+    let position = pyramid.position(PARTITION);
+    let mut rest = position.as_slice();
+    let applied = (!rest.is_empty())
+        .then(|| Applied::deserialize(&mut rest))
+        .transpose()?;
+    // Earlier releases stored none.
+    let registry = (!rest.is_empty())
+        .then(|| borsh::from_slice(rest))
+        .transpose()?;
+    Ok((applied, registry.unwrap_or_default()))
+}
+
 fn not_open() -> io::Error {
     io::Error::other("the database could not be opened after it was copied from another member")
 }
@@ -127,6 +151,9 @@ impl Parts {
             let created = pyramid.create_partition();
             created.map_err(|error| MemberError::Stopped(error.to_string()))?;
         }
+        let (_, registry) =
+            read_position(&pyramid).map_err(|error| MemberError::Stopped(error.to_string()))?;
+        self.registry.send_replace(registry);
         let log = Arc::clone(&self.log);
         pyramid.set_log(log);
         Ok(Arc::new(pyramid))
@@ -174,19 +201,30 @@ fn close(mut pyramid: Arc<Pyramid>) -> io::Result<()> {
 
 impl StateMachine for Replica {
     fn applied(&self) -> io::Result<Option<Applied>> {
-        let position = self.pyramid()?.position(PARTITION);
-        if position.is_empty() {
-            return Ok(None);
-        }
-        let applied = Applied::decode(&position);
-        applied.map(Some).map_err(io::Error::other)
+        Ok(read_position(&*self.pyramid()?)?.0)
     }
 
     fn apply(&self, commands: &[Bytes], applied: &Applied) -> io::Result<Vec<Vec<u8>>> {
         let pyramid = self.0.lock();
         let pyramid = pyramid.as_ref().ok_or_else(not_open)?;
-        let replies = pyramid.apply(PARTITION, commands, &applied.encode());
-        replies.map_err(io::Error::other)
+        let mut registry = self.0.registry.borrow().clone();
+        let changes = commands.iter().enumerate();
+        let changes =
+            changes.filter_map(|(index, entry)| Some((index, RegistryCommand::decode(entry)?)));
+        let outcomes: Vec<_> = changes
+            .map(|(index, change)| (index, registry.apply(change)))
+            .collect();
+        let position = borsh::to_vec(&(applied, &registry))?;
+        let mut replies = pyramid
+            .apply(PARTITION, commands, &position)
+            .map_err(io::Error::other)?;
+        for (index, outcome) in &outcomes {
+            replies[*index] = borsh::to_vec(outcome)?;
+        }
+        if !outcomes.is_empty() {
+            self.0.registry.send_replace(registry);
+        }
+        Ok(replies)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -197,7 +235,7 @@ impl StateMachine for Replica {
         let dir = self.0.snapshot_dir();
         let pyramid = self.0.lock();
         let pyramid = pyramid.as_ref().ok_or_else(not_open)?;
-        let applied = Applied::decode(&pyramid.position(PARTITION)).map_err(io::Error::other)?;
+        let applied = read_position(pyramid)?.0.ok_or(io::ErrorKind::NotFound)?;
         // Deletes the directory also after an error.
         let mut sent = SentFiles {
             dir,
@@ -327,8 +365,9 @@ impl SnapshotInstaller for ReceivedFiles {
         self.finish_file()?;
         let received = Pyramid::open_member(&self.dir, self.replica.0.cluster, Options::default());
         let received = received.map_err(io::Error::other)?;
+        let (_, registry) = read_position(&received)?;
         // Fails if the partition is missing.
-        let stored = received.set_position(PARTITION, &applied.encode());
+        let stored = received.set_position(PARTITION, &borsh::to_vec(&(applied, registry))?);
         stored.map_err(io::Error::other)?;
         drop(received);
         sync_dirs(&self.dir)?;

@@ -362,7 +362,7 @@ impl Database {
     }
 
     /// Waits until the rows contain all transactions that were committed before the call.
-    async fn wait_for_read(&self) -> Result<(), SqlError> {
+    pub(crate) async fn wait_for_read(&self) -> Result<(), SqlError> {
         match self.gateway() {
             Some(gateway) => Ok(gateway.wait_for_read().await?),
             None => Ok(()),

@@ -75,6 +75,7 @@ impl ClientSession {
         let Some(engine) = database.query_engine() else {
             return Ok(None);
         };
+        let distribution = self.distribution(&query.snapshot);
         let rows: Rows = Arc::new(rows.clone());
         let interrupt = &self.client.interrupt;
         let mut check = || {
@@ -85,7 +86,7 @@ impl ClientSession {
         };
         let mut sources = Vec::new();
         for relation in prepared.relations() {
-            match block_in_place(|| engine.run(relation, &rows, &mut check)) {
+            match block_in_place(|| engine.run(relation, &rows, distribution.clone(), &mut check)) {
                 Ok(source) => sources.push(source),
                 Err(Failure::Unsupported) => return Ok(None),
                 Err(Failure::Canceled(error)) => {
@@ -93,6 +94,9 @@ impl ClientSession {
                     return Err(error.into());
                 }
             }
+        }
+        if let Some(distribution) = distribution {
+            self.report_tasks(&distribution);
         }
         Ok(Some(prepared.open(sources, database.limits())))
     }

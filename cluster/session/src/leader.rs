@@ -24,6 +24,7 @@ pub(crate) use self::client::{LeaderClient, unexpected_response, wait_blocking};
 pub(crate) use self::message::{LockRequest, Operation, Output};
 pub use self::message::{PeerNotification, Request, Response};
 pub use self::service::{LeaderService, LeadershipLost};
+use crate::distributed::TaskDispatcher;
 
 /// Id of the registration of a gateway with a leader; random, not ordered. It ends if the leader changes, or a request is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, borsh::BorshSerialize, borsh::BorshDeserialize)]
@@ -51,6 +52,9 @@ pub trait Gateway: Send + Sync {
     /// Sends a request to the leader. If it [takes locks](Request::takes_locks), also waits until the rows of
     /// this member contain the changes of their previous holders.
     fn call(&self, epoch: Epoch, request: Request) -> BoxFuture<'_, Result<Response, CallError>>;
+
+    /// Returns the members that may run the tasks of a distributed query.
+    fn task_dispatcher(&self) -> Box<dyn TaskDispatcher>;
 }
 
 /// Error of a member that cannot serve clients now. They can try another one.

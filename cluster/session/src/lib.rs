@@ -54,6 +54,7 @@ mod control;
 mod copy;
 mod cursor;
 mod database;
+mod distributed;
 mod external;
 mod large_read;
 mod leader;
@@ -73,6 +74,7 @@ mod types;
 pub use anchoring::AnchorService;
 pub use cursor::ClientCursor;
 pub use database::{AcceptClockError, Database, OpenError, ROWS, Users, WeakDatabase};
+pub use distributed::{QueryTask, TaskDispatcher};
 pub use external::{ExternalRows, ExternalSchema, ExternalTables, VisitPair};
 pub use leader::{
     CallError, Epoch, Gateway, LeaderService, LeadershipLost, PeerNotification, Request, Response,

@@ -1218,6 +1218,7 @@ impl pyralog_wire::Session for ClientSession {
         let mut events = std::mem::take(&mut self.events);
         events.retain(|event| match event {
             SessionEvent::Notice(notice) => match notice.severity() {
+                Severity::Debug => least == "debug",
                 Severity::Notice => !matches!(least, "warning" | "error"),
                 Severity::Warning => least != "error",
                 Severity::Error | Severity::Fatal => true,

@@ -12,6 +12,7 @@ use pyralog_sql::catalog::{Catalog, Name, ObjectId, Role, RoleAttribute, SearchP
 use pyralog_sql::{IsolationLevel, SqlError, SqlState, TimeZone, TransactionModes};
 use pyralog_wire::session::SIGNED_TREE_HEAD;
 
+use crate::distributed::{DISTRIBUTE, DISTRIBUTE_MODES};
 use crate::large_read::{ENGINES, SETTING};
 
 /// Maximum length of all settings of a session. Too low: nobody notices. Too high: clients can fill
@@ -121,6 +122,7 @@ const KNOWN: &[(&str, &str, Kind)] = &[
         "auto",
         Kind::Choice(&["auto", "force_custom_plan", "force_generic_plan"]),
     ),
+    (DISTRIBUTE, "auto", Kind::Choice(DISTRIBUTE_MODES)),
     (SETTING, "auto", Kind::Choice(ENGINES)),
     (SIGN_TREE_HEAD, "off", Kind::Bool),
     (SIGNED_TREE_HEAD, "", Kind::ReadOnly),

@@ -10,6 +10,8 @@ use pyralog_sql::{InputError, SqlState};
 /// Weight of an error or notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
+    /// Detail for developers, which clients get only if they ask for it.
+    Debug,
     /// Message for the user; the statement continues.
     Notice,
     /// Message about a probable mistake; the statement continues.
@@ -23,6 +25,7 @@ pub enum Severity {
 impl Severity {
     fn name(self) -> &'static str {
         match self {
+            Self::Debug => "DEBUG",
             Self::Notice => "NOTICE",
             Self::Warning => "WARNING",
             Self::Error => "ERROR",
@@ -66,6 +69,11 @@ impl SqlError {
     /// Creates a notice; its SQLSTATE is `00000`.
     pub fn notice(message: impl Into<String>) -> Self {
         Self::with_severity(Severity::Notice, "00000", message)
+    }
+
+    /// Creates a debug message.
+    pub fn debug(message: impl Into<String>) -> Self {
+        Self::with_severity(Severity::Debug, "00000", message)
     }
 
     /// Creates a warning.

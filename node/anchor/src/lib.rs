@@ -56,6 +56,12 @@ pub struct AnchorSettings {
     pub node: String,
 }
 
+impl AnchorSettings {
+    /// Interval for a database outside a node. Too low: more fees. Too high: users wait for their proofs, or request
+    /// anchors themselves.
+    pub const INTERVAL: Duration = Duration::from_mins(1);
+}
+
 /// Error of anchoring the log. The next run tries again.
 #[derive(Debug, thiserror::Error)]
 pub enum AnchoringError {

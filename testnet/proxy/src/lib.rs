@@ -1,6 +1,6 @@
 //! TCP proxies between the members of a cluster, which can partition one from the others. For tests on Linux.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ pub struct Proxies(watch::Sender<Links>);
 struct Links {
     /// Process of each member.
     pids: BTreeMap<usize, u32>,
-    isolated: Option<usize>,
+    isolated: BTreeSet<usize>,
 }
 
 impl Proxies {
@@ -46,12 +46,14 @@ impl Proxies {
 
     /// Holds back all bytes from and to a member. Its connections stay open, as in a real partition.
     pub fn isolate(&self, member: usize) {
-        self.0.send_modify(|links| links.isolated = Some(member));
+        self.0.send_modify(|links| {
+            links.isolated.insert(member);
+        });
     }
 
-    /// Ends the partition, and delivers the bytes that were held back.
+    /// Ends all partitions, and delivers the bytes that were held back.
     pub fn heal(&self) {
-        self.0.send_modify(|links| links.isolated = None);
+        self.0.send_modify(|links| links.isolated.clear());
     }
 }
 
@@ -88,7 +90,7 @@ async fn copy(
     let mut buffer = vec![0; 16 * 1024];
     loop {
         let read = reader.read(&mut buffer).await;
-        let is_open = |links: &Links| links.isolated.is_none_or(|one| !members.contains(&one));
+        let is_open = |links: &Links| !members.iter().any(|member| links.isolated.contains(member));
         links.wait_for(is_open).await.map_err(io::Error::other)?;
         match read? {
             0 => return Ok(()),

@@ -5,10 +5,12 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::database::Database;
-use crate::run::{Engine, rows};
+use crate::run::{Behavior, Engine, rows};
 
 /// Least number of queries that the engine must run, so that the test cannot become empty.
 const QUERY_COUNT_MIN: usize = 1_000;
+/// Least number of tasks that workers must run, for the same reason.
+const REMOTE_COUNT_MIN: usize = 200;
 
 fn sorted(answer: &Value) -> Value {
     let mut answer = answer.clone();
@@ -27,7 +29,7 @@ fn generated_queries_have_recorded_answers() {
         .map(|file| file.unwrap().path())
         .collect();
     files.sort();
-    let (mut count, mut total) = (0, 0);
+    let (mut count, mut total, mut remote_count) = (0, 0, 0);
     let mut differences = Vec::new();
     for path in files {
         let content = std::fs::read_to_string(&path).unwrap();
@@ -35,6 +37,7 @@ fn generated_queries_have_recorded_answers() {
         let mut database = Database::new();
         database.execute(schema);
         let rows = rows(&database);
+        let workers = engine.workers(&[Behavior::Works; 3], &database, &rows);
         for line in queries.lines().filter(|line| !line.is_empty()) {
             let (query, expected) = line.split_once('\t').unwrap();
             total += 1;
@@ -50,9 +53,21 @@ fn generated_queries_have_recorded_answers() {
                     "{query}\n  expected {expected}\n  found    {found}"
                 ));
             }
+            let distributed = engine.query_with(query, &database, &rows, Some(&workers));
+            let distributed = distributed
+                .unwrap()
+                .map(|answer| json!([answer.types, answer.rows]));
+            if distributed.as_ref().map(sorted) != Some(sorted(&found)) {
+                differences.push(format!(
+                    "{query}\n  on one member {found}\n  distributed   {distributed:?}"
+                ));
+            }
         }
+        remote_count += workers.task_counts().remote;
     }
-    println!("{count} of {total} queries ran in the columnar engine");
+    println!(
+        "{count} of {total} queries ran in the columnar engine, with {remote_count} tasks on workers"
+    );
     let shown: Vec<_> = differences.iter().take(40).cloned().collect();
     assert!(
         differences.is_empty(),
@@ -61,4 +76,8 @@ fn generated_queries_have_recorded_answers() {
         shown.join("\n")
     );
     assert!(count >= QUERY_COUNT_MIN, "only {count} queries ran");
+    assert!(
+        remote_count >= REMOTE_COUNT_MIN,
+        "only {remote_count} tasks ran on workers"
+    );
 }

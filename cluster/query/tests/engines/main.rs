@@ -9,3 +9,4 @@ mod run;
 #[path = "../../../sql/tests/queries/server.rs"]
 mod server;
 mod tpch;
+mod tpch_data;

@@ -2,8 +2,12 @@
 
 use std::sync::Arc;
 
-use pyralog_query::{Failure, Options, QueryEngine, Rows};
-use pyralog_sql::columnar::ColumnarQuery;
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, pending, ready};
+use pyralog_primitives::LeafCount;
+use pyralog_query::{Distribution, Failure, Options, QueryEngine, QueryWorkers, Rows};
+use pyralog_sql::catalog::Catalog;
+use pyralog_sql::columnar::{ColumnarQuery, Relation};
 use pyralog_sql::query::{Limits, ResultColumn, prepare};
 use pyralog_sql::{SqlError, SqlState, parse_statements};
 
@@ -11,7 +15,7 @@ use crate::database::{Answer, Database};
 
 /// Engine with its directory.
 pub(crate) struct Engine {
-    engine: QueryEngine,
+    engine: Arc<QueryEngine>,
     pub(crate) dir: tempfile::TempDir,
 }
 
@@ -25,7 +29,7 @@ impl Engine {
             ..Options::new(dir.path().join("spill"))
         };
         Self {
-            engine: QueryEngine::new(options).unwrap(),
+            engine: Arc::new(QueryEngine::new(options).unwrap()),
             dir,
         }
     }
@@ -42,7 +46,7 @@ impl Engine {
             Some(_) => Ok(()),
             None => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceled")),
         };
-        let result = self.engine.run(&query.relations()[0], rows, check);
+        let result = self.engine.run(&query.relations()[0], rows, None, check);
         assert!(matches!(result, Err(Failure::Canceled(_))));
     }
 
@@ -53,6 +57,33 @@ impl Engine {
         database: &Database,
         rows: &Rows,
     ) -> Result<Option<Answer>, SqlError> {
+        self.query_with(text, database, rows, None)
+    }
+
+    /// Returns workers that run their tasks in this engine. The coordinator is the first member.
+    pub(crate) fn workers(
+        &self,
+        members: &[Behavior],
+        database: &Database,
+        rows: &Rows,
+    ) -> Arc<Distribution> {
+        let workers = TestWorkers {
+            members: members.to_vec(),
+            engine: Arc::clone(&self.engine),
+            catalog: database.catalog.clone(),
+            rows: Arc::clone(rows),
+        };
+        Arc::new(Distribution::new(Box::new(workers), true))
+    }
+
+    /// Like [`Self::query`], with workers.
+    pub(crate) fn query_with(
+        &self,
+        text: &str,
+        database: &Database,
+        rows: &Rows,
+        workers: Option<&Arc<Distribution>>,
+    ) -> Result<Option<Answer>, SqlError> {
         let environment = database.environment();
         let syntax = parse_statements(text)?;
         let Some(query) = ColumnarQuery::prepare(&syntax[0], &[], &[], &environment)? else {
@@ -60,7 +91,10 @@ impl Engine {
         };
         let mut sources = Vec::new();
         for relation in query.relations() {
-            match self.engine.run(relation, rows, &mut || Ok(())) {
+            match self
+                .engine
+                .run(relation, rows, workers.cloned(), &mut || Ok(()))
+            {
                 Ok(source) => sources.push(source),
                 Err(Failure::Unsupported) => return Ok(None),
                 Err(Failure::Canceled(error)) => return Err(error),
@@ -80,6 +114,49 @@ impl Engine {
         }
         let types = columns.iter().map(ResultColumn::type_name).collect();
         Ok(Some(Answer { types, rows }))
+    }
+}
+
+/// Reaction of a worker to its tasks.
+#[derive(Clone, Copy)]
+pub(crate) enum Behavior {
+    Works,
+    Crashes,
+    Hangs,
+    ReturnsGarbage,
+}
+
+struct TestWorkers {
+    members: Vec<Behavior>,
+    engine: Arc<QueryEngine>,
+    catalog: Catalog,
+    rows: Rows,
+}
+
+impl QueryWorkers for TestWorkers {
+    fn count(&self) -> usize {
+        self.members.len()
+    }
+
+    fn coordinator_index(&self) -> usize {
+        0
+    }
+
+    fn start_task(&self, index: usize, task: Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> {
+        let relation = Relation::decode(&task, &self.catalog).unwrap();
+        let (engine, rows) = (Arc::clone(&self.engine), Arc::clone(&self.rows));
+        match self.members[index] {
+            Behavior::Works => async move {
+                engine
+                    .run_task(relation, rows, LeafCount::new(0))
+                    .await
+                    .ok()
+            }
+            .boxed(),
+            Behavior::Crashes => ready(None).boxed(),
+            Behavior::Hangs => pending().boxed(),
+            Behavior::ReturnsGarbage => ready(Some(vec![4, 0, 0, 0, 1, 2, 3, 4])).boxed(),
+        }
     }
 }
 

@@ -6,60 +6,17 @@
 //! scripts/postgres.sh cargo test -p pyralog-query --test engines -- --ignored record_tpch
 //! ```
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use pyralog_sql::Datum;
 use pyralog_sql::catalog::{Name, ObjectId};
 use serde_json::{Value, json};
-use tpchgen::generators::{
-    CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator,
-    PartSuppGenerator, RegionGenerator, SupplierGenerator,
-};
 
 use crate::database::Database;
-use crate::run::{Engine, rows};
+use crate::run::{Behavior, Engine, rows};
 use crate::server::Server;
-
-const SCALE: f64 = 0.01;
-
-fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/tpch")
-}
-
-fn read(name: &str) -> String {
-    std::fs::read_to_string(folder().join(name)).unwrap()
-}
-
-fn queries() -> Vec<String> {
-    let content = read("queries.sql");
-    let (_, queries) = content.split_once("\n\n").unwrap();
-    let queries = queries.split(";\n").map(|query| query.trim().to_owned());
-    queries.filter(|query| !query.is_empty()).collect()
-}
-
-/// Returns the tables with their lines, whose fields `|` separates.
-fn tables() -> Vec<(&'static str, Vec<String>)> {
-    macro_rules! lines {
-        ($generator:ident) => {{
-            let generator = $generator::new(SCALE, 1, 1);
-            let lines = generator.iter().map(|line| line.to_string());
-            lines
-                .map(|line| line.trim_end_matches('|').to_owned())
-                .collect()
-        }};
-    }
-    vec![
-        ("region", lines!(RegionGenerator)),
-        ("nation", lines!(NationGenerator)),
-        ("part", lines!(PartGenerator)),
-        ("supplier", lines!(SupplierGenerator)),
-        ("partsupp", lines!(PartSuppGenerator)),
-        ("customer", lines!(CustomerGenerator)),
-        ("orders", lines!(OrderGenerator)),
-        ("lineitem", lines!(LineItemGenerator)),
-    ]
-}
+use crate::tpch_data::{folder, queries, read, tables};
 
 fn load() -> Database {
     let mut database = Database::new();
@@ -132,6 +89,29 @@ fn tpch_queries_have_the_rows_of_postgresql() {
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn distributed_tpch_queries_have_the_rows_of_postgresql() {
+    use Behavior::{Crashes, Hangs, ReturnsGarbage, Works};
+
+    let database = load();
+    let (rows, engine) = (rows(&database), Engine::new(2, 512 << 20));
+    let answers = read("answers.txt");
+    for (index, (query, expected)) in queries().iter().zip(answers.lines()).enumerate() {
+        let faulty = if index == 0 {
+            Hangs
+        } else {
+            [Crashes, ReturnsGarbage][index % 2]
+        };
+        let workers = engine.workers(&[Works, Works, faulty, Works], &database, &rows);
+        let found = engine.query_with(query, &database, &rows, Some(&workers));
+        let found = found.unwrap().expect(query);
+        let expected: Value = serde_json::from_str(expected).unwrap();
+        assert_eq!(json!([found.types, found.rows]), expected, "{query}");
+        println!("query {}: {:?}", index + 1, workers.task_counts());
+        assert!(workers.task_counts().total > 0, "{query}");
+    }
 }
 
 #[test]

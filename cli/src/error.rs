@@ -303,7 +303,7 @@ pub(crate) enum CliError {
         .0.display()
     )]
     NoKnownSigner(PathBuf),
-    #[error("{} is not a member directory; create one with pyralog cluster create", .0.display())]
+    #[error("{} is not a member directory; name that of a Pyramid member or validator, or create one with pyralog cluster create", .0.display())]
     NoMember(PathBuf),
     #[error(transparent)]
     ChangeCluster(#[from] pyralog_server::ChangeClusterError),

@@ -6,6 +6,9 @@ use clap::{ArgAction, ArgGroup, Parser, Subcommand};
 
 use crate::roles::{ObeliskArgs, PyramidArgs};
 
+/// Heading of the options that the roles of a cluster refuse.
+const NETWORK_NODE: &str = "Options of network nodes";
+
 /// Run a Pyralog node
 #[derive(Debug, Parser)]
 #[command(
@@ -15,7 +18,7 @@ use crate::roles::{ObeliskArgs, PyramidArgs};
     group(ArgGroup::new("network").args(["dev", "genesis"])),
     after_help = "\
 Examples:
-  pyralog-node --dev                          development network with funded accounts
+  pyralog-node --dev                          funded development network
   pyralog-node --genesis net.toml --validator-key alice \\
     --password-file alice.password
   pyralog-node --dev --with-unused-ports --home /tmp/try
@@ -43,6 +46,7 @@ pub struct Args {
         long,
         global = true,
         value_name = "DIR",
+        help_heading = NETWORK_NODE,
         help = "Directory of keys and data [default: $PYRALOG_HOME, else pyralog in \
                 $XDG_DATA_HOME or ~/.local/share]"
     )]
@@ -58,14 +62,14 @@ pub struct Args {
     #[arg(long, value_name = "DIR", requires = "validator_key")]
     pub(crate) failover: Option<PathBuf>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657
-    #[arg(long, global = true, value_name = "KEY=VALUE", action = ArgAction::Append)]
+    #[arg(long, global = true, help_heading = NETWORK_NODE, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,
     /// Run several nodes on one machine: node N has its own data, and its ports are 10·N
     /// higher
-    #[arg(long, global = true, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=99))]
+    #[arg(long, global = true, help_heading = NETWORK_NODE, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=99))]
     pub(crate) instance: u16,
     /// Listen on free ports chosen by the system; the banner and HOME/endpoint show them
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = NETWORK_NODE)]
     pub(crate) with_unused_ports: bool,
     /// Increase log verbosity: -v debug, -vv trace
     #[arg(short, long, action = ArgAction::Count, conflicts_with = "quiet")]
@@ -84,8 +88,9 @@ pub(crate) enum Command {
     Config(ConfigCommand),
     /// Run a Pyramid member of a cluster: a replica of its database, which executes SQL
     #[command(after_help = "\
-Needs a directory from `pyralog cluster create` or `add`, or creates one with --join.
-With --genesis and --node, the leader anchors the database, so rows can be proved.
+Needs a directory from `pyralog cluster create` or `add`, or creates one with
+--join. With --node, the leader anchors the database on the network that
+--genesis or --dev selects, so that rows can be proved.
 
 Examples:
   pyralog-node pyramid ./cluster/member-1
@@ -94,8 +99,9 @@ Examples:
     Pyramid(Box<PyramidArgs>),
     /// Run an Obelisk member of a cluster: it issues unique ids to applications
     #[command(after_help = "\
-The first start needs --join, and gets a worker id from the cluster. Later ones do
-not contact the cluster. Clients are not authenticated: use a private network.
+The first start needs --join, and gets a worker id from the cluster. Later ones
+do not contact the cluster. Clients are not authenticated: use a private
+network.
 
 Examples:
   pyralog-node obelisk ./ids --join 10.0.0.1:9092 --token-file obelisk.token \\

@@ -10,7 +10,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use pyralog_server::{
-    AccessError, InvalidToken, JoinError, JoinRole, JoinToken, MemberDirError, MemberError,
+    AccessError, ClusterMember, InvalidToken, JoinError, JoinRole, JoinToken, MemberDirError,
+    MemberError,
 };
 use pyralog_telemetry::logs::Format;
 use tokio::net::TcpListener;
@@ -48,6 +49,21 @@ pub enum RoleError {
         /// Role of the member.
         role: JoinRole,
     },
+    /// The directory belongs to the other role.
+    #[error("{} is the directory of another role; start it with pyralog-node {role}", dir.display())]
+    OtherRole {
+        /// Directory of the member.
+        dir: PathBuf,
+        /// Its role.
+        role: JoinRole,
+    },
+    /// The member has joined with other addresses.
+    #[error(
+        "member {} has joined with --member {},{}; to change this, remove it with pyralog cluster remove, and join \
+         with an empty directory",
+        .0.number, .0.client_address, .0.peer_address
+    )]
+    OtherAddresses(Box<ClusterMember>),
     /// The configuration file is invalid.
     #[error("{}: {source}", path.display())]
     Config {
@@ -64,8 +80,8 @@ pub enum RoleError {
         /// Cause.
         source: InvalidToken,
     },
-    /// The address for clients cannot be used.
-    #[error("cannot listen on {address}: {source}; choose another address with --listen")]
+    /// An address cannot be used.
+    #[error("cannot listen on {address}: {source}; choose another address")]
     Listen {
         /// Address.
         address: SocketAddr,
@@ -109,7 +125,10 @@ fn describe_open_error(error: &pyralog_obelisk::OpenError) -> String {
 impl RoleError {
     pub(crate) fn exit_code(&self) -> Exit {
         match self {
-            Self::Usage(_) | Self::NotJoined { .. } => Exit::Usage,
+            Self::Usage(_)
+            | Self::NotJoined { .. }
+            | Self::OtherRole { .. }
+            | Self::OtherAddresses(_) => Exit::Usage,
             Self::Access(error) if error.is_usage() => Exit::Usage,
             Self::Config { .. }
             | Self::Token { .. }

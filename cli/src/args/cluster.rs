@@ -82,7 +82,7 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateToken {
-    /// Directory of any member
+    /// Directory of any Pyramid member
     pub(crate) dir: PathBuf,
     /// Role of the machines that join
     #[arg(value_enum)]

@@ -219,12 +219,19 @@ fn tokens_admit_only_their_role_to_their_cluster() {
         serde_json::from_str(&run("cluster status all/member-1 --output json").stdout).unwrap();
     let address = status["members"][0]["peer_address"].as_str().unwrap();
     let join = |dir: &str, file: &str| {
+        let own = unused_addresses(2);
         node(&format!(
-            "pyramid {dir} --join {address} --token-file {file} --member 127.0.0.1:1,127.0.0.1:2"
+            "pyramid {dir} --join {address} --token-file {file} --member {},{}",
+            own[0], own[1]
         ))
     };
     join("new", "token").assert_error(1, "is for obelisk members only");
     join("all", "token").assert_error(78, "name the directory of a single member");
+    let taken =
+        format!("pyramid new --join {address} --token-file token --member {address},{address}");
+    node(&in_use).assert_error(1, "cannot listen on");
+    join("all/member-1", "token").assert_error(2, "member 1 has joined with --member");
+    node("obelisk all/member-1").assert_error(2, "start it with pyralog-node pyramid");
     node("pyramid other").assert_error(2, "other belongs to no cluster yet");
     shell.write("truncated", &token[..40]);
     join("new", "truncated").assert_error(78, "truncated: not a join token");

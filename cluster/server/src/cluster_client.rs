@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::member_dir::{ClusterMember, MemberDir, MemberDirError, check_address};
 use crate::membership::{MemberEntry, MemberStatus, NewMember, Request, Response, request_from};
-use crate::registry::ObeliskMember;
+use crate::registry::{JoinRole, ObeliskMember};
 
 /// Time that a change waits for a leader. Too low: it fails during an election. Too high: the user learns late
 /// that there is no quorum.
@@ -207,6 +207,11 @@ impl ClusterClient {
     /// Stops a member after its open transactions, and waits until it is down.
     pub async fn drain(&self, number: u16) -> Result<(), ChangeClusterError> {
         let rejected = ChangeClusterError::Rejected;
+        if JoinRole::of_member(number) == JoinRole::Obelisk {
+            return Err(rejected(format!(
+                "{number} is the number of an Obelisk member, which needs no draining; stop its process"
+            )));
+        }
         let mut members = self.members().await.into_iter();
         let known = members.find(|known| known.member.number == number);
         let member = known

@@ -515,7 +515,9 @@ pub(crate) fn check_members(members: &[ClusterMember]) -> Result<(), String> {
     for address in addresses {
         check_address(address)?;
         if !known.insert(address) {
-            return Err(format!("the address {address} occurs twice"));
+            return Err(format!(
+                "the address {address} occurs twice; each member needs two addresses of its own"
+            ));
         }
     }
     Ok(())

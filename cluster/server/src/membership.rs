@@ -195,6 +195,7 @@ impl From<MembershipError> for Response {
     fn from(error: MembershipError) -> Self {
         match error {
             MembershipError::NotLeader { .. } => Self::NotLeader,
+            MembershipError::Rejected(cause) => Self::Failed(cause),
             error => Self::Failed(error.to_string()),
         }
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pyralog_obelisk::{BatchSize, Obelisk, SystemClock, WorkerId};
-use pyralog_server::{JoinRole, create_empty_dir};
+use pyralog_server::{JoinRole, MemberDir, create_empty_dir};
 use tracing::info;
 
 use super::args::ObeliskArgs;
@@ -60,6 +60,10 @@ pub(crate) fn run_obelisk(args: &Args, role: &ObeliskArgs) -> Result<(), NodeErr
 }
 
 async fn join(dir: &Path, role: &ObeliskArgs, listen: SocketAddr) -> Result<WorkerId, NodeError> {
+    if matches!(MemberDir::find(dir), Ok(Some(_))) {
+        let (dir, role) = (dir.to_owned(), JoinRole::Pyramid);
+        return Err(RoleError::OtherRole { dir, role }.into());
+    }
     let (Some(address), Some(token)) = (&role.join, &role.token_file) else {
         let (dir, role) = (dir.to_owned(), JoinRole::Obelisk);
         return Err(RoleError::NotJoined { dir, role }.into());

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::database::Database;
+use crate::database::{Answer, Database};
 use crate::run::{Behavior, Engine, rows};
 
 /// Least number of queries that the engine must run, so that the test cannot become empty.
 const QUERY_COUNT_MIN: usize = 1_000;
 /// Least number of tasks that workers must run, for the same reason.
-const REMOTE_COUNT_MIN: usize = 200;
+const REMOTE_COUNT_MIN: usize = 1_000;
 
 fn sorted(answer: &Value) -> Value {
     let mut answer = answer.clone();
@@ -41,26 +41,29 @@ fn generated_queries_have_recorded_answers() {
         for line in queries.lines().filter(|line| !line.is_empty()) {
             let (query, expected) = line.split_once('\t').unwrap();
             total += 1;
-            // After an error, the row engine runs the query.
-            let Ok(Some(answer)) = engine.query(query, &database, &rows) else {
-                continue;
-            };
-            let found = json!([answer.types, answer.rows]);
-            count += 1;
             let expected: Value = serde_json::from_str(expected).unwrap();
-            if sorted(&found) != sorted(&expected) {
-                differences.push(format!(
-                    "{query}\n  expected {expected}\n  found    {found}"
-                ));
+            let mut check = |answer: Answer, how: &str| {
+                let found = json!([answer.types, answer.rows]);
+                if sorted(&found) != sorted(&expected) {
+                    differences.push(format!(
+                        "{query} ({how})\n  expected {expected}\n  found    {found}"
+                    ));
+                }
+            };
+            let task_count = workers.task_counts().total;
+            // After an error, the row engine runs the query.
+            let with_workers = engine.query_with(query, &database, &rows, Some(&workers));
+            let with_workers = with_workers.ok().flatten();
+            let is_supported = with_workers.is_some();
+            if let Some(answer) = with_workers {
+                count += 1;
+                check(answer, "with workers");
             }
-            let distributed = engine.query_with(query, &database, &rows, Some(&workers));
-            let distributed = distributed
-                .unwrap()
-                .map(|answer| json!([answer.types, answer.rows]));
-            if distributed.as_ref().map(sorted) != Some(sorted(&found)) {
-                differences.push(format!(
-                    "{query}\n  on one member {found}\n  distributed   {distributed:?}"
-                ));
+            if workers.task_counts().total > task_count
+                && let Ok(Some(answer)) = engine.query(query, &database, &rows)
+            {
+                assert!(is_supported, "only the distributed query fails: {query}");
+                check(answer, "alone");
             }
         }
         remote_count += workers.task_counts().remote;

@@ -120,7 +120,8 @@ key_value=$(cargo build --locked --release -p pyralog-raft --bench key_value --m
   sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
 build_tools
 
-for clients in 64 400; do
+# A server accepts 250 clients from one address.
+for clients in 64 240; do
   printf '\n%-30s %9s %8s %8s %7s\n' "$clients clients" writes/s 'p50 ms' 'p99 ms' ratio
   measure "etcd $etcd_version, 3 members" '' start_etcd
   etcd_rate=$rate

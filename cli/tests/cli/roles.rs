@@ -227,7 +227,7 @@ fn tokens_admit_only_their_role_to_their_cluster() {
     };
     join("new", "token").assert_error(1, "is for obelisk members only");
     join("all", "token").assert_error(78, "name the directory of a single member");
-    let taken =
+    let in_use =
         format!("pyramid new --join {address} --token-file token --member {address},{address}");
     node(&in_use).assert_error(1, "cannot listen on");
     join("all/member-1", "token").assert_error(2, "member 1 has joined with --member");

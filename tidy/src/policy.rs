@@ -110,7 +110,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("cluster/records", Records, &[Primitives]),
     ("cluster/sql", Sql, &[Primitives, Records]),
     ("cluster/catalog", Sql, &[Sql]),
-    ("cluster/raft", Cluster, &[Primitives, Cluster]),
+    ("cluster/raft", Cluster, &[Primitives, Lock, Cluster]),
     (
         "cluster/*",
         Cluster,

@@ -130,10 +130,10 @@ impl StateMachine for Store {
             let (key, value) = pair.split_at(u16::from_be_bytes(*length).into());
             (Raw(key), Raw(value))
         });
-        self.write(
-            pairs.chain([(POSITION, Raw(&position))]),
-            Durability::WithNextSync,
-        )?;
+        // Like a partition, it writes each batch in the order of its keys.
+        let mut pairs: Vec<_> = pairs.chain([(POSITION, Raw(&position))]).collect();
+        pairs.sort_by_key(|(key, _)| key.0);
+        self.write(pairs.into_iter(), Durability::WithNextSync)?;
         Ok(vec![Vec::new(); commands.len()])
     }
 
@@ -180,7 +180,7 @@ async fn main() {
     });
     let (id, network) = (MemberId::new(number.into()), TcpNetwork::new(&key(number)));
     network.set_members(members.iter().map(|(id, member)| (*id, member.key())));
-    let logs = LogStore::open(&dir.join("raft"), ID, id, Options::default()).unwrap();
+    let logs = LogStore::open(&dir.join("raft"), ID, id).unwrap();
     let raft = RaftHost::open(id, logs, network.clone());
     let peers = TcpListener::bind(format!("{host}:700{number}"))
         .await

@@ -122,7 +122,7 @@ impl<Rt: AsyncRuntime> Client<Rt> {
         request: AppendEntriesRequest<Types<Rt>>,
     ) -> Result<AppendEntriesResponse<Types<Rt>>, RPCError<Types<Rt>>> {
         if let Some(committed) = request.leader_commit {
-            self.progress.on_committed(committed.index);
+            self.progress.on_commit_sent(committed.index);
         }
         let append = Append::new(request).map_err(unreachable)?;
         if self.class == Class::Control {

@@ -61,7 +61,7 @@ pub(crate) async fn erase_applied<Rt: AsyncRuntime>(group: &Group<Rt>) -> bool {
     }
     let purged = group.raft.wait(Some(SYNC_TIMEOUT));
     let purged = purged.metrics(|metrics| metrics.purged >= Some(applied), "purge");
-    purged.await.is_ok() && group.log.remove_purged().unwrap_or(false)
+    purged.await.is_ok() && group.log.remove_purged().await
 }
 
 impl Compaction {

@@ -100,13 +100,12 @@ pub(crate) fn stopped<C: RaftTypeConfig>(fatal: &Fatal<C>) -> String {
 type WriteError<Rt> = RaftError<Types<Rt>, ClientWriteError<Types<Rt>>>;
 
 impl ProposeError {
-    pub(crate) fn new<Rt: AsyncRuntime>(error: WriteError<Rt>) -> Self {
+    pub(crate) fn new<Rt: AsyncRuntime>(error: ClientWriteError<Types<Rt>>) -> Self {
         match error {
-            RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => Self::NotLeader {
+            ClientWriteError::ForwardToLeader(forward) => Self::NotLeader {
                 leader: leader(forward),
             },
-            RaftError::APIError(_) => Self::Unknown,
-            RaftError::Fatal(fatal) => Self::Stopped(stopped(&fatal)),
+            _ => Self::Unknown,
         }
     }
 }

@@ -25,6 +25,9 @@ const VOTER_SETS_MAX: usize = 2;
 pub(crate) const MEMBERSHIP_BYTES_MAX: usize =
     4 + VOTER_SETS_MAX * (4 + 8 * MEMBER_COUNT_MAX) + 4 + MEMBER_COUNT_MAX * MEMBER_BYTES_MAX;
 const MEMBER_BYTES_MAX: usize = 8 + 2 * (4 + ADDRESS_BYTES_MAX) + 32;
+/// Memory that is reserved for a command before it is read. Too low: commands are copied while they grow. Too high: a
+/// wrong length takes memory.
+const COMMAND_RESERVE_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of an encoded entry without its command or membership.
 pub(crate) const ENTRY_HEADER_BYTES: usize = 8 + 8 + 1 + 4;
 
@@ -96,8 +99,8 @@ impl BorshDeserialize for Command {
         if length > COMMAND_BYTES_MAX {
             return Err(too_many("command", length, COMMAND_BYTES_MAX));
         }
-        // Allocates for the bytes that exist, not for the claimed length.
-        let mut bytes = Vec::new();
+        // The length is untrusted, so little memory is reserved for it.
+        let mut bytes = Vec::with_capacity(length.min(COMMAND_RESERVE_BYTES_MAX));
         reader.take(length as u64).read_to_end(&mut bytes)?;
         if bytes.len() == length {
             Ok(Self(Bytes::from(bytes)))
@@ -164,7 +167,7 @@ impl From<PayloadFormat> for Payload {
 /// Encoded log entry.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct EntryFormat {
-    position: LogPosition,
+    pub(crate) position: LogPosition,
     payload: PayloadFormat,
 }
 

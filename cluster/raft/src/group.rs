@@ -9,9 +9,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
-use openraft::impls::OneshotResponder;
 use openraft::raft::linearizable_read::{Linearizer, ReadLogId};
-use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft::{
     AsyncRuntime, ChangeMembers, Config, Precondition, Raft, ReadPolicy, ServerState,
     SnapshotPolicy,
@@ -26,9 +24,10 @@ use crate::format::LogPosition;
 use crate::log::GroupLog;
 use crate::message::{APPEND_COUNT_MAX, Message, Request, Response};
 use crate::progress::Progress;
+use crate::proposer::Proposer;
 use crate::state_machine::StateMachine;
 use crate::transport::{Class, Peer, Transport};
-use crate::types::{COMMAND_BYTES_MAX, Command, GroupId, LogId, Member, MemberId, Types};
+use crate::types::{COMMAND_BYTES_MAX, GroupId, LogId, Member, MemberId, Types};
 
 /// Memory for proposed commands of all groups. Too low: long commands wait for each other. Too high:
 /// clients can take more memory.
@@ -119,6 +118,7 @@ pub struct GroupStatus {
 pub struct Group<Rt: AsyncRuntime = TokioRuntime> {
     pub(crate) id: GroupId,
     pub(crate) raft: Raft<Types<Rt>, Applier>,
+    pub(crate) proposer: Arc<Proposer<Rt>>,
     pub(crate) log: GroupLog,
     pub(crate) machine: Arc<dyn StateMachine>,
     pub(crate) progress: Arc<Progress>,
@@ -132,6 +132,7 @@ impl<Rt: AsyncRuntime> Clone for Group<Rt> {
         Self {
             id: self.id,
             raft: self.raft.clone(),
+            proposer: Arc::clone(&self.proposer),
             log: self.log.clone(),
             machine: Arc::clone(&self.machine),
             progress: Arc::clone(&self.progress),
@@ -167,12 +168,7 @@ impl<Rt: AsyncRuntime> Group<Rt> {
     /// Replicates a command, and returns the reply of the state machine of this member. If the future
     /// is dropped, the command may be applied all the same.
     pub async fn propose(&self, command: impl Into<Bytes>) -> Result<Vec<u8>, ProposeError> {
-        let command = command.into();
-        let _memory = self.reserve_memory(command.len()).await?;
-        let written = self.raft.client_write(Command(command)).await;
-        written
-            .map(|response| response.data)
-            .map_err(ProposeError::new)
+        self.submit(None, command.into()).await
     }
 
     /// Like [`Self::propose`], but only as the leader of this term. So the command is either applied before
@@ -182,16 +178,18 @@ impl<Rt: AsyncRuntime> Group<Rt> {
         term: u64,
         command: impl Into<Bytes>,
     ) -> Result<Vec<u8>, ProposeError> {
-        let command = command.into();
+        self.submit(Some(term), command.into()).await
+    }
+
+    async fn submit(&self, term: Option<u64>, command: Bytes) -> Result<Vec<u8>, ProposeError> {
         let _memory = self.reserve_memory(command.len()).await?;
-        let (responder, response) = OneshotResponder::new_pair();
-        let write = self.raft.write(Command(command)).responder(responder);
-        let queued = write.with_leader(CommittedLeaderId::new(term)).await;
-        queued.map_err(|fatal| ProposeError::Stopped(stopped(&fatal)))?;
-        let written = response.await.map_err(|_| ProposeError::Unknown)?;
-        written
-            .map(|response| response.data)
-            .map_err(|error| ProposeError::new::<Rt>(RaftError::APIError(error)))
+        match self.proposer.propose(term, command).await {
+            Err(ProposeError::Unknown) => {
+                let failure = self.status().failure;
+                Err(failure.map_or(ProposeError::Unknown, ProposeError::Stopped))
+            }
+            result => result,
+        }
     }
 
     /// Waits until there is memory for a command of this length.
@@ -209,6 +207,17 @@ impl<Rt: AsyncRuntime> Group<Rt> {
     /// entry in its term: no member has applied a later entry.
     pub fn commit_index(&self) -> u64 {
         self.progress.commit_index()
+    }
+
+    /// Like [`Self::commit_index`], but valid only for reads on the leader itself: no *other* member has applied a later
+    /// entry. It is often lower, so these reads wait less.
+    pub fn local_read_index(&self) -> u64 {
+        self.progress.sent_commit_index()
+    }
+
+    /// Returns the index of the last entry that this member has applied. It includes all commands that have a reply.
+    pub fn applied_index(&self) -> u64 {
+        self.progress.applied_index()
     }
 
     /// Waits until the state machine of this member has applied the entry with this index.

@@ -17,6 +17,7 @@ use crate::error::StartError;
 use crate::group::{ElectionTiming, Group, PROPOSED_KIBIBYTES_MAX};
 use crate::heartbeat::Heartbeats;
 use crate::log::LogStore;
+use crate::proposer::Proposer;
 use crate::server::Transfer;
 use crate::state_machine::StateMachine;
 use crate::tcp::TcpNetwork;
@@ -130,6 +131,7 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         let raft = raft.await.map_err(stopped)?;
         let group = Group {
             id,
+            proposer: Arc::new(Proposer::start(raft.clone())),
             raft,
             log,
             machine,
@@ -251,6 +253,8 @@ async fn compact<Rt: AsyncRuntime>(host: Weak<Inner<Rt>>, compaction: Compaction
             .retain(|_, transfer| transfer.take_progress());
         for group in host.groups() {
             compaction.run(&group).await;
+            group.log.shrink_tail();
         }
+        host.0.logs.collect_garbage().await;
     }
 }

@@ -7,7 +7,8 @@
 //! # Path of a command
 //!
 //! ```text
-//! Group::propose        on the leader: passes the command to openraft
+//! Group::propose        on the leader: queues the command
+//! submit_batches        passes the queued commands to openraft when the previous batch is applied, or after 10 ms
 //! GroupLog::append      queues it for the disk; Client::stream_append sends it to the followers
 //! LogWriter::run        syncs the queued entries of all groups at once
 //! RaftHost::handle      on a follower: passes it to openraft, which appends it in the same way
@@ -49,6 +50,7 @@ mod host;
 mod log;
 mod message;
 mod progress;
+mod proposer;
 mod server;
 #[cfg(test)]
 mod simulation;
@@ -62,7 +64,7 @@ pub use error::{MembershipError, ProposeError, ReadError, StartError};
 pub use format::{LogPosition, MEMBER_COUNT_MAX};
 pub use group::{ElectionTiming, Group, GroupStatus, Role};
 pub use host::{RaftHost, RequestHandler};
-pub use log::LogStore;
+pub use log::{LogStore, OpenError};
 pub use message::{FORWARDED_BYTES_MAX, FORWARDED_RESPONSE_BYTES_MAX, SERVICE_BYTES_MAX};
 pub use state_machine::{
     Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine,

@@ -1,4 +1,4 @@
-//! Logs of all groups of a member, in one database.
+//! Logs of all groups of a member, in one set of append-only files.
 //!
 //! # Path of a log entry
 //!
@@ -15,16 +15,21 @@
 //! - a write is reported only after its sync;
 //! - an entry that is not durable is in the tail, so a read from the disk never needs it.
 //!
-//! Failure model: that of [`pyralog_store`]. After a failed write or sync, all later writes fail, and
-//! openraft stops the groups. Nothing is retried: the system may have dropped the unsynced data.
+//! Failure model: the process can crash, or the power fail, at any moment; unsynced data is then present, absent,
+//! partial or garbage. Synced data that the disk corrupts is [detected](recovery), and never repaired. After a failed
+//! write or sync, all later writes fail, and openraft stops the groups. Nothing is retried: the system may have dropped
+//! the unsynced data.
 //!
 //! Departures from openraft's defaults: the last committed position is not stored. After a restart a
 //! state machine may be older than before, until the group has a leader. Linearizable reads wait for
 //! this.
 
 mod disk;
+mod error;
 mod group;
-mod rows;
+mod index;
+mod recovery;
+mod segment;
 mod storage;
 mod writer;
 
@@ -34,17 +39,19 @@ mod tests;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::thread::{Builder, JoinHandle};
 
 use pyralog_primitives::Hash;
-use pyralog_store::{OpenError, Options};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::blocking::run_blocking;
 use crate::types::{Entry, GroupId, LogId, MemberId, Vote};
-use disk::Disk;
+use disk::{Disk, SEGMENT_BYTES};
+pub use error::OpenError;
 pub(crate) use group::GroupLog;
+use segment::Owner;
 pub(crate) use writer::LogWriter;
 #[cfg(test)]
 pub(crate) use writer::{LogBatch, finish};
@@ -79,7 +86,16 @@ pub(crate) struct GroupState {
     pub(crate) purged: Option<LogId>,
 }
 
-/// Logs on a disk: a database, or a simulated disk in tests.
+/// Extent of a garbage collection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum GcMode {
+    /// Deletes the oldest segments that are at least half garbage.
+    Incremental,
+    /// Rewrites all segments, so that no file contains erased data.
+    Full,
+}
+
+/// Logs on a disk: segment files, or a simulated disk in tests.
 pub(crate) trait LogDisk: Send + Sync + 'static {
     /// Reads the state of a group, and the id of its last entry.
     fn load(&self, group: GroupId) -> io::Result<(GroupState, Option<LogId>)>;
@@ -91,9 +107,9 @@ pub(crate) trait LogDisk: Send + Sync + 'static {
     /// Writes changes in order, and syncs.
     fn write(&self, writes: &[(GroupId, Write)]) -> io::Result<()>;
 
-    /// Removes deleted entries of a group from all files. Returns `false` if some may be left.
-    fn remove_deleted(&self, _group: GroupId) -> io::Result<bool> {
-        Ok(true)
+    /// Removes deleted entries from the files. Writes continue meanwhile.
+    fn collect_garbage(&self, _: GcMode) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -110,6 +126,8 @@ struct Shared {
     disk: Arc<SharedDisk>,
     queue: mpsc::Sender<Message>,
     queue_memory: Arc<Semaphore>,
+    /// Length of the entries that all groups keep in memory.
+    total_tail_bytes: Arc<AtomicUsize>,
 }
 
 /// Logs of all groups of a member.
@@ -122,13 +140,8 @@ pub struct LogStore {
 impl LogStore {
     /// Opens the logs in a directory, or creates them if it is empty. Logs belong to one member of one
     /// cluster.
-    pub fn open(
-        dir: &Path,
-        cluster: Hash,
-        member: MemberId,
-        options: Options,
-    ) -> Result<Self, OpenError> {
-        let disk = Disk::open(dir, cluster, member, options)?;
+    pub fn open(dir: &Path, cluster: Hash, member: MemberId) -> Result<Self, OpenError> {
+        let disk = Disk::open(dir, Owner { cluster, member }, SEGMENT_BYTES)?;
         let (logs, writer) = Self::new(Arc::new(disk));
         let thread = Builder::new()
             .name("raft-log".to_owned())
@@ -150,6 +163,7 @@ impl LogStore {
             disk,
             queue,
             queue_memory: Arc::new(Semaphore::new(QUEUE_KIBIBYTES_MAX as usize)),
+            total_tail_bytes: Arc::default(),
         };
         let logs = Self {
             shared: Arc::new(shared),
@@ -168,7 +182,12 @@ impl LogStore {
         self.shared.disk.failure.get().map(String::as_str)
     }
 
-    /// Writes what is queued, and closes the database. Later writes fail.
+    /// Frees the disk space of purged entries.
+    pub(crate) async fn collect_garbage(&self) {
+        self.shared.collect_garbage(GcMode::Incremental).await;
+    }
+
+    /// Writes what is queued, and closes the files. Later writes fail.
     pub async fn close(self) {
         // Fails only if the writer has stopped.
         let _ = self.shared.queue.send(Message::Close).await;
@@ -186,6 +205,18 @@ impl SharedDisk {
         disk.clone().ok_or_else(closed)
     }
 
+    /// Collects garbage. Returns `false` if the disk is closed, or has failed.
+    fn collect_garbage(&self, mode: GcMode) -> bool {
+        // Held, so that closing waits until the files are released.
+        let disk = self.disk.read().unwrap_or_else(PoisonError::into_inner);
+        let collected = disk.as_ref().map(|disk| disk.collect_garbage(mode));
+        if let Some(Err(error)) = &collected {
+            tracing::error!(%error, "garbage collection of the Raft log failed; all groups stop");
+            let _ = self.failure.set(error.to_string());
+        }
+        matches!(collected, Some(Ok(())))
+    }
+
     /// Closes the disk, also for groups that have not ended yet.
     fn close(&self) {
         *self.disk.write().unwrap_or_else(PoisonError::into_inner) = None;
@@ -197,6 +228,28 @@ fn closed() -> io::Error {
 }
 
 impl Shared {
+    /// Waits for the queued writes, then reclaims the space of deleted entries. Returns `false` on failure.
+    async fn collect_garbage(&self, mode: GcMode) -> bool {
+        // Write barrier: the append is empty, so the group is irrelevant.
+        let synced = self.write_durably(GroupId::new(0), Write::Append(Vec::new()));
+        synced.await.is_ok() && run_blocking(|| self.disk.collect_garbage(mode))
+    }
+
+    /// Queues a write, and waits until it is durable.
+    async fn write_durably(&self, group: GroupId, write: Write) -> io::Result<()> {
+        let (finish, finished) = oneshot::channel();
+        self.write(Request {
+            group,
+            write,
+            bytes: 0,
+            // Fails only if the caller no longer waits.
+            on_finish: Box::new(|written| drop(finish.send(written))),
+            memory: None,
+        })
+        .await?;
+        finished.await.map_err(|_| closed())?
+    }
+
     /// Queues a write. Returns before it is durable.
     async fn write(&self, mut request: Request) -> io::Result<()> {
         let kibibytes = u32::try_from(request.bytes / 1024 + 1).unwrap_or(u32::MAX);

@@ -11,13 +11,29 @@ use tokio::sync::watch;
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     committed: AtomicU64,
+    /// Highest commit index that was sent to another member.
+    sent_commit: AtomicU64,
     applied: watch::Sender<u64>,
 }
 
 impl Progress {
-    /// Raises the commit index. Call it before the entry is applied, and before a follower learns of it.
+    /// Raises the commit index. Call it before the entry is applied.
     pub(crate) fn on_committed(&self, index: u64) {
         self.committed.fetch_max(index, Ordering::SeqCst);
+    }
+
+    /// Records a commit index before the leader sends it to a follower.
+    pub(crate) fn on_commit_sent(&self, index: u64) {
+        self.on_committed(index);
+        self.sent_commit.fetch_max(index, Ordering::SeqCst);
+    }
+
+    pub(crate) fn sent_commit_index(&self) -> u64 {
+        self.sent_commit.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn applied_index(&self) -> u64 {
+        *self.applied.borrow()
     }
 
     pub(crate) fn on_applied(&self, index: u64) {

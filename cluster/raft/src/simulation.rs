@@ -13,11 +13,11 @@
 mod checks;
 mod clients;
 mod cluster;
-mod disk;
+pub(crate) mod disk;
 mod faults;
 pub(crate) mod machine;
 mod network;
-mod random;
+pub(crate) mod random;
 mod tests;
 
 /// Mistake in the simulated parts, to show that the simulation finds it.

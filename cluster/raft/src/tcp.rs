@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use pyralog_primitives::codec::{self, Canonical as _};
+use pyralog_primitives::codec;
 use pyralog_primitives::{PublicKey, SecretKey};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
@@ -188,15 +188,17 @@ impl Transport for TcpNetwork {
                 cause: "the connection is closed".to_owned(),
             };
             // The message shares its commands with the log. Only its encoded form takes memory.
-            let bytes = borsh::object_length(&message).unwrap_or(usize::MAX);
+            let bytes = borsh::object_length(&message).expect("lengths are within u32");
             let kibibytes = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
             let memory = connection
                 .memory
                 .acquire_many_owned(kibibytes.min(REQUEST_KIBIBYTES_MAX));
             let memory = memory.await.map_err(|_| closed())?;
             let (reply, response) = oneshot::channel();
+            let mut encoded = Vec::with_capacity(bytes);
+            borsh::to_writer(&mut encoded, &message).expect("memory accepts every byte");
             let call = Call {
-                message: message.encode(),
+                message: encoded,
                 reply,
                 memory,
             };

@@ -67,7 +67,7 @@ pub enum MemberError {
     Rows(#[from] pyralog_pyramid::OpenError),
     /// The logs cannot be opened.
     #[error(transparent)]
-    Logs(#[from] pyralog_store::OpenError),
+    Logs(#[from] pyralog_raft::OpenError),
     /// The group cannot be started.
     #[error(transparent)]
     Start(#[from] StartError),

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use pyralog_raft::{
     ElectionTiming, Group, GroupId, LogStore, RaftHost, Role, StateMachine, TcpNetwork,
 };
-use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -63,7 +62,7 @@ impl RaftMember {
         let listener = TcpListener::bind(&address).await.map_err(listen)?;
         let id = member_id(dir.number);
         let logs = dir.path.join(LOGS);
-        let logs = LogStore::open(&logs, dir.settings.id, id, Options::default())?;
+        let logs = LogStore::open(&logs, dir.settings.id, id)?;
         let network = TcpNetwork::new(&dir.key);
         let members = dir.settings.members.iter();
         network.set_members(members.map(|member| (member_id(member.number), member.key)));

@@ -3,19 +3,24 @@
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::oneshot;
-
 use super::writer::Request;
-use super::{GroupState, Shared, Write, closed};
+use super::{GcMode, GroupState, Shared, Write};
 use crate::blocking::run_blocking;
 use crate::format::entry_bytes;
 use crate::types::{Entry, GroupId, LogId, Vote};
 
-/// Length of the durable entries that each group keeps in memory. Too low: entries that are about to
+/// Length of the durable entries that each group may keep in memory. Too low: entries that are about to
 /// be sent and applied are read from the disk. Too high: many idle groups take much memory.
-const TAIL_BYTES_MAX: usize = 64 * 1024;
+const TAIL_BYTES_MIN: usize = 64 * 1024;
+/// Length that a group may keep while all groups together stay below [`TOTAL_TAIL_BYTES_MAX`]. Too low: a busy group reads
+/// from the disk. Too high: a few groups take all of that memory.
+const TAIL_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Length of all tails above which each is cut to [`TAIL_BYTES_MIN`]. Too low: busy groups read from the disk. Too high:
+/// the tails take too much memory.
+const TOTAL_TAIL_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Log of one group. Clones share it.
 #[derive(Clone)]
@@ -26,13 +31,14 @@ pub(crate) struct GroupLog {
 }
 
 /// State of the log, with all writes that are queued.
-#[derive(Default)]
 struct LogState {
     stored: GroupState,
     last: Option<LogId>,
     /// Last entries, without gaps.
     tail: VecDeque<TailEntry>,
     tail_bytes: usize,
+    /// Sum of `tail_bytes` over all groups.
+    total_tail_bytes: Arc<AtomicUsize>,
     /// Length of the entries that were added since the log was opened and are not purged,
     /// approximately.
     bytes: usize,
@@ -68,6 +74,7 @@ impl LogState {
         self.last = Some(entry.log_id);
         self.bytes += bytes;
         self.tail_bytes += bytes;
+        self.total_tail_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.tail.push_back(TailEntry {
             entry,
             bytes,
@@ -75,9 +82,9 @@ impl LogState {
         });
     }
 
-    /// Removes durable entries from memory, up to the maximum length.
-    fn trim(&mut self) {
-        while self.tail_bytes > TAIL_BYTES_MAX
+    /// Removes durable entries from memory, down to a length.
+    fn trim(&mut self, bytes_max: usize) {
+        while self.tail_bytes > bytes_max
             && let Some(first) = self.tail.front()
             && first.append <= self.durable_count
         {
@@ -86,7 +93,14 @@ impl LogState {
     }
 
     fn pop_front(&mut self) {
-        self.tail_bytes -= self.tail.pop_front().map_or(0, |first| first.bytes);
+        let bytes = self.tail.pop_front().map_or(0, |first| first.bytes);
+        self.release(bytes);
+    }
+
+    /// Accounts for entries that have left the tail.
+    fn release(&mut self, bytes: usize) {
+        self.tail_bytes -= bytes;
+        self.total_tail_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
     /// Returns the indexes that exist in a range.
@@ -108,6 +122,12 @@ impl LogState {
     }
 }
 
+impl Drop for LogState {
+    fn drop(&mut self) {
+        self.release(self.tail_bytes);
+    }
+}
+
 impl GroupLog {
     pub(super) fn open(group: GroupId, shared: Arc<Shared>) -> io::Result<Self> {
         let disk = shared.disk.get()?;
@@ -115,7 +135,12 @@ impl GroupLog {
         let state = LogState {
             stored,
             last: last.max(stored.purged),
-            ..LogState::default()
+            tail: VecDeque::new(),
+            tail_bytes: 0,
+            total_tail_bytes: Arc::clone(&shared.total_tail_bytes),
+            bytes: 0,
+            append_count: 0,
+            durable_count: 0,
         };
         Ok(Self {
             group,
@@ -203,7 +228,13 @@ impl GroupLog {
             if written.is_ok() {
                 let mut state = log.lock().unwrap_or_else(PoisonError::into_inner);
                 state.durable_count = append;
-                state.trim();
+                let has_room =
+                    state.total_tail_bytes.load(Ordering::Relaxed) <= TOTAL_TAIL_BYTES_MAX;
+                state.trim(if has_room {
+                    TAIL_BYTES_MAX
+                } else {
+                    TAIL_BYTES_MIN
+                });
             }
             on_finish(written);
         })
@@ -222,7 +253,7 @@ impl GroupLog {
                 .is_some_and(|entry| entry.entry.log_id.index >= end)
             {
                 let bytes = state.tail.pop_back().map_or(0, |entry| entry.bytes);
-                state.tail_bytes -= bytes;
+                state.release(bytes);
                 state.bytes = state.bytes.saturating_sub(bytes);
             }
         }
@@ -252,10 +283,14 @@ impl GroupLog {
             .await
     }
 
-    /// Removes purged entries from all files. Returns `false` if some may be left.
-    pub(crate) fn remove_purged(&self) -> io::Result<bool> {
-        let disk = self.shared.disk.get()?;
-        run_blocking(|| disk.remove_deleted(self.group))
+    /// Removes purged entries from all files, by rewriting the live entries of all groups. Returns `false` on failure.
+    pub(crate) async fn remove_purged(&self) -> bool {
+        self.shared.collect_garbage(GcMode::Full).await
+    }
+
+    /// Evicts durable entries down to [`TAIL_BYTES_MIN`]. The host calls it periodically for all groups.
+    pub(crate) fn shrink_tail(&self) {
+        self.state().trim(TAIL_BYTES_MIN);
     }
 
     /// Saves a vote. It is durable when this returns.
@@ -279,13 +314,7 @@ impl GroupLog {
     }
 
     async fn write_durably(&self, write: Write) -> io::Result<()> {
-        let (finish, finished) = oneshot::channel();
-        self.write(write, 0, |written| {
-            // Fails only if the caller no longer waits.
-            let _ = finish.send(written);
-        })
-        .await?;
-        finished.await.map_err(|_| closed())?
+        self.shared.write_durably(self.group, write).await
     }
 
     async fn write(

@@ -1,10 +1,9 @@
-use std::collections::BTreeMap;
-
 use openraft::StorageError;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft_rt_tokio::TokioRuntime;
 use pyralog_primitives::PublicKey;
+use tempfile::TempDir;
 
 use super::*;
 use crate::applier::Applier;
@@ -28,12 +27,23 @@ impl Default for Member {
     }
 }
 
-fn entry(term: u64, index: u64, length: usize) -> Entry {
+pub(super) fn entry(term: u64, index: u64, length: usize) -> Entry {
     let command = Command(vec![7; length].into());
     Entry {
         log_id: LogPosition { term, index }.into(),
         payload: openraft::EntryPayload::Normal(command),
     }
+}
+
+pub(super) const OWNER: Owner = Owner {
+    cluster: Hash::new([5; Hash::BYTES]),
+    member: MemberId::new(1),
+};
+
+fn create_disk() -> (TempDir, Disk) {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::open(dir.path(), OWNER, SEGMENT_BYTES).unwrap();
+    (dir, disk)
 }
 
 /// Starts the writer on a thread, which ends with the last group.
@@ -48,9 +58,10 @@ struct Neighbours {
     group_count: u64,
 }
 
-impl StoreBuilder<NodeTypes, GroupLog, Applier, ()> for Neighbours {
-    async fn build(&self) -> Result<((), GroupLog, Applier), StorageError<NodeTypes>> {
-        let logs = open(Disk::in_memory());
+impl StoreBuilder<NodeTypes, GroupLog, Applier, TempDir> for Neighbours {
+    async fn build(&self) -> Result<(TempDir, GroupLog, Applier), StorageError<NodeTypes>> {
+        let (dir, disk) = create_disk();
+        let logs = open(disk);
         let tested = GroupId::new(25);
         let others = (0..self.group_count).map(GroupId::new);
         for group in others.filter(|group| *group != tested) {
@@ -62,11 +73,11 @@ impl StoreBuilder<NodeTypes, GroupLog, Applier, ()> for Neighbours {
             log.save_vote(vote(9)).await.unwrap();
         }
         let machine = Applier::new(Arc::new(ListMachine::default())).unwrap();
-        Ok(((), logs.group(tested).unwrap(), machine))
+        Ok((dir, logs.group(tested).unwrap(), machine))
     }
 }
 
-fn vote(term: u64) -> Vote {
+pub(super) fn vote(term: u64) -> Vote {
     let leader_id = LeaderId {
         term,
         voted_for: MemberId::new(3),
@@ -93,7 +104,7 @@ async fn log_passes_the_suite_of_openraft_beside_fifty_groups() {
 
 /// Appends entries and waits until they are durable.
 async fn append(log: &GroupLog, entries: Vec<Entry>) -> io::Result<()> {
-    let (finish, finished) = tokio::sync::oneshot::channel();
+    let (finish, finished) = oneshot::channel();
     let on_finish = |written| finish.send(written).unwrap();
     log.append(entries, on_finish).await?;
     finished.await.unwrap()
@@ -108,12 +119,7 @@ async fn reopened_log_is_the_same() {
     let dir = tempfile::tempdir().unwrap();
     let open = |member| {
         let cluster = Hash::new([5; Hash::BYTES]);
-        LogStore::open(
-            dir.path(),
-            cluster,
-            MemberId::new(member),
-            Options::default(),
-        )
+        LogStore::open(dir.path(), cluster, MemberId::new(member))
     };
     let logs = open(1).unwrap();
     let log = logs.group(GroupId::new(1)).unwrap();
@@ -145,12 +151,14 @@ async fn reopened_log_is_the_same() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_log_is_read_from_disk_and_memory_in_steps() {
-    let logs = open(Disk::in_memory());
+    let (_dir, disk) = create_disk();
+    let logs = open(disk);
     let log = logs.group(GroupId::new(1)).unwrap();
     for start in [0, 10, 20] {
         let entries = (start..start + 10).map(|index| entry(1, index, 20_000));
         append(&log, entries.collect()).await.unwrap();
     }
+    log.shrink_tail();
     let all = log.read(&(0..30), usize::MAX).unwrap();
     assert_eq!(indexes(&all), (0..30).collect::<Vec<_>>());
     assert_eq!(indexes(&log.read(&(5..30), 50_000).unwrap()), [5, 6, 7]);
@@ -186,8 +194,9 @@ impl LogDisk for FailingDisk {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_write_stops_all_groups() {
+    let (_dir, disk) = create_disk();
     let disk = FailingDisk {
-        disk: Disk::in_memory(),
+        disk,
         good_count: Mutex::new(2),
     };
     let (logs, writer) = LogStore::new(Arc::new(disk));
@@ -199,53 +208,4 @@ async fn failed_write_stops_all_groups() {
     assert!(append(&groups[1], vec![entry(1, 0, 5)]).await.is_err());
     assert!(groups[1].save_vote(vote(1)).await.is_err());
     assert_eq!(logs.failure(), Some("the disk is broken"));
-}
-
-/// Concatenates encoded fields.
-fn concat(fields: &[&[u8]]) -> Vec<u8> {
-    fields.concat()
-}
-
-#[test]
-fn rows_have_a_stable_encoding() {
-    use pyralog_store::{RowKey as _, RowValue as _};
-
-    use super::rows::{EntryKey, EntryRow};
-
-    let number = |number: u64| number.to_le_bytes();
-    let length = |length: u32| length.to_le_bytes();
-    let mut row = Vec::new();
-    let group = GroupId::new(0x0102);
-    EntryKey { group, index: 3 }.write(&mut row);
-    assert_eq!(row, [0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 0, 0, 0, 0, 3]);
-
-    row.clear();
-    EntryRow::new(5, entry(5, 3, 2).payload).write(&mut row);
-    assert_eq!(row, concat(&[&number(5), &[1], &length(2), &[7, 7]]));
-
-    row.clear();
-    let member = Member::new("a:1".to_owned(), "b".to_owned(), PublicKey::new([9; 32]));
-    let member = member.unwrap();
-    let members = [(MemberId::new(4), member)]
-        .into_iter()
-        .collect::<BTreeMap<_, _>>();
-    let voters = vec![[MemberId::new(4)].into_iter().collect()];
-    let membership = crate::types::Membership::new(voters, members).unwrap();
-    let payload = openraft::EntryPayload::Membership(membership);
-    EntryRow::new(5, payload.clone()).write(&mut row);
-    let voters = concat(&[&length(1), &length(1), &number(4)]);
-    let addresses = concat(&[&length(3), b"a:1", &length(1), b"b"]);
-    let members = concat(&[&length(1), &number(4), &addresses, &[9; 32]]);
-    assert_eq!(row, concat(&[&number(5), &[2], &voters, &members]));
-    assert_eq!(EntryRow::read(&row).unwrap().into_payload(), payload);
-
-    row.clear();
-    let state = GroupState {
-        vote: Some(vote(6)),
-        purged: Some(LogPosition { term: 1, index: 7 }.into()),
-    };
-    state.write(&mut row);
-    let vote = concat(&[&[1], &number(6), &number(3), &[1]]);
-    assert_eq!(row, concat(&[&vote, &[1], &number(1), &number(7)]));
-    assert_eq!(GroupState::read(&row), Ok(state));
 }

@@ -28,10 +28,11 @@ struct Content {
     unsynced: Vec<(GroupId, Write)>,
 }
 
+/// Log of a group. It is also the model for the tests of the real disk.
 #[derive(Clone, Default)]
-struct StoredGroup {
-    state: GroupState,
-    entries: BTreeMap<u64, Entry>,
+pub(crate) struct StoredGroup {
+    pub(crate) state: GroupState,
+    pub(crate) entries: BTreeMap<u64, Entry>,
 }
 
 impl SimulatedDisk {
@@ -113,24 +114,29 @@ fn apply(
     checks: &Checks,
 ) {
     for (id, write) in writes {
-        let group = groups.entry(*id).or_default();
+        if let Write::SetState(state) = write {
+            checks.on_vote(*id, state.vote);
+        }
+        groups.entry(*id).or_default().apply(write);
+    }
+}
+
+impl StoredGroup {
+    pub(crate) fn apply(&mut self, write: &Write) {
         match write {
             Write::Append(entries) => {
                 let entries = entries
                     .iter()
                     .map(|entry| (entry.log_id.index, entry.clone()));
-                group.entries.extend(entries);
+                self.entries.extend(entries);
             }
-            Write::Truncate(from) => drop(group.entries.split_off(from)),
-            Write::SetState(state) => {
-                checks.on_vote(*id, state.vote);
-                group.state = *state;
-            }
+            Write::Truncate(from) => drop(self.entries.split_off(from)),
+            Write::SetState(state) => self.state = *state,
             Write::Purge(state, upto) => {
-                group.state = *state;
-                group.entries = group.entries.split_off(&(upto + 1));
+                self.state = *state;
+                self.entries = self.entries.split_off(&(upto + 1));
             }
-            Write::Delete => *group = StoredGroup::default(),
+            Write::Delete => *self = Self::default(),
         }
     }
 }

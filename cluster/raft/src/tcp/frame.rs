@@ -2,7 +2,7 @@
 
 use std::io;
 
-use bytes::{Buf as _, BytesMut};
+use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// Length of the number.
@@ -69,7 +69,8 @@ pub(super) async fn write_frame(
     body: &[u8],
 ) -> io::Result<()> {
     let length = u32::try_from(NUMBER_BYTES + body.len()).map_err(io::Error::other)?;
-    stream.write_u32(length).await?;
-    stream.write_u64(number).await?;
-    stream.write_all(body).await
+    let (length, number) = (length.to_be_bytes(), number.to_be_bytes());
+    // One write: otherwise a long body follows its header in a packet of its own, which wakes the receiver twice.
+    let mut frame = Buf::chain(&length[..], &number[..]).chain(body);
+    stream.write_all_buf(&mut frame).await
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::join_all;
 use pyralog_primitives::Hash;
-use pyralog_store::Options;
+use pyralog_primitives::codec::Canonical as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -48,7 +48,7 @@ impl Node {
         network.set_members(members);
         let id = MemberId::new(number.into());
         let dir = dir.join(number.to_string());
-        let logs = LogStore::open(&dir, Hash::new([0; 32]), id, Options::default()).unwrap();
+        let logs = LogStore::open(&dir, Hash::new([0; 32]), id).unwrap();
         let host = RaftHost::open(id, logs, network.clone());
         Self {
             server: tokio::spawn(network.clone().serve(listener, host.clone())),

@@ -176,7 +176,7 @@ pub(crate) fn commit_alone(
 ) -> Result<(), CommitError> {
     let partition = partitions.get(&id);
     let partition = partition.ok_or(Rejection::UnknownPartition(id))?;
-    let (hash, _) = hash_command(command);
+    let hash = hash_command(command);
     let mut group = CommitGroup::new(&shared.database);
     group.apply(id, partition, command, hash)??;
     write_group(shared, partitions, group, Durability::Synced)?;

@@ -275,7 +275,7 @@ impl Pyramid {
     ) -> Result<Applied, CommitError> {
         command.validate()?;
         check_clock(command.time)?;
-        let (hash, length) = hash_command(&command);
+        let length = borsh::object_length(&command).unwrap_or(usize::MAX);
         if length > COMMAND_BYTES_MAX {
             return Err(CommitError::TooLong);
         }
@@ -283,6 +283,7 @@ impl Pyramid {
             let _shared = self.replication_lock.read().await;
             return self.replicate(&**log, &command).await;
         }
+        let hash = hash_command(&command);
         let archive = self.recall_erased(partition, &command).await?;
         // The minimum also limits the number of commands, so that the queue is never full.
         let least = QUEUE_KIBIBYTES_MAX / QUEUE_COUNT_MAX;
@@ -339,14 +340,13 @@ impl Pyramid {
     }
 }
 
-/// Returns the hash and the length of an encoded command, which is not kept: it can be long.
-pub(crate) fn hash_command(command: &Command) -> (Hash, usize) {
-    struct Writer(DomainHasher, usize);
+/// Hashes the encoding of a command without keeping it: it can be long.
+pub(crate) fn hash_command(command: &Command) -> Hash {
+    struct Writer(DomainHasher);
 
     impl Write for Writer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.update(bytes);
-            self.1 += bytes.len();
             Ok(bytes.len())
         }
 
@@ -355,12 +355,11 @@ pub(crate) fn hash_command(command: &Command) -> (Hash, usize) {
         }
     }
 
-    let writer = Writer(Domain::DatabaseCommand.hasher(), 0);
+    let writer = Writer(Domain::DatabaseCommand.hasher());
     let mut writer = BufWriter::with_capacity(HASH_BUFFER_BYTES, writer);
     let written = borsh::to_writer(&mut writer, command).and_then(|()| writer.flush());
     written.expect("a hasher accepts every byte, and lengths are within u32");
-    let Writer(hasher, length) = writer.get_ref();
-    (hasher.finish(), *length)
+    writer.get_ref().0.finish()
 }
 
 /// The time of a partition never decreases, so a clock that is ahead would make all others seem

@@ -15,9 +15,9 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::future::BoxFuture;
-use pyralog_primitives::LeafCount;
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
+use pyralog_primitives::{Domain, LeafCount};
 use pyralog_sql::command::{Command, CommandId};
 use pyralog_store::{Durability, ReadError, StoreStopped};
 
@@ -25,7 +25,7 @@ use crate::commit_group::CommitGroup;
 use crate::committer::write_group;
 use crate::error::{CommitError, MaintenanceError, Rejection};
 use crate::header::PartitionId;
-use crate::pyramid::{Applied, Pyramid, hash_command};
+use crate::pyramid::{Applied, Pyramid};
 use crate::rows::{CommandOutcome, Partitions, SessionKey, Sessions};
 use crate::snapshot::PartitionSnapshot;
 
@@ -111,7 +111,8 @@ impl Pyramid {
         kind: u8,
         content: &impl BorshSerialize,
     ) -> Result<Applied, CommitError> {
-        let mut entry = vec![kind];
+        let mut entry = Vec::with_capacity(1 + borsh::object_length(content).unwrap_or(0));
+        entry.push(kind);
         let written = content.serialize(&mut entry);
         written.expect("writing to memory cannot fail");
         let reply = log.propose(entry).await?;
@@ -169,7 +170,8 @@ impl Pyramid {
             let partition = partitions.get(&id);
             let partition = partition.ok_or(Rejection::UnknownPartition(id))?;
             has_erased = command.has_erasure();
-            let (hash, _) = hash_command(&command);
+            // The encoding is canonical, so this is the hash of the command.
+            let hash = Domain::DatabaseCommand.hash(content);
             replies.push(match group.apply(id, partition, &command, hash)? {
                 Ok(applied) => Reply::Applied(applied.version),
                 Err(rejection) => Reply::Rejected(rejection),

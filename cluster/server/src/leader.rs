@@ -39,6 +39,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// State of this member for one period of leadership.
 pub(crate) struct Leader {
+    /// Number of this member.
+    number: u16,
     database: Database,
     service: LeaderService,
     log: Arc<RaftLog>,
@@ -68,12 +70,14 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Leader {
     pub(crate) fn new(
+        number: u16,
         database: Database,
         service: LeaderService,
         log: Arc<RaftLog>,
         group: Group,
     ) -> Self {
         Self {
+            number,
             database,
             service,
             log,
@@ -110,6 +114,9 @@ impl Leader {
         }
         match message {
             Message::KeepAlive(_) => gateway.until_ended(gateway.keep_alive()).await,
+            Message::ReadIndex(_) if member == self.number => {
+                Some(Reply::ReadIndex(self.group.local_read_index()))
+            }
             Message::ReadIndex(_) => Some(Reply::ReadIndex(self.group.commit_index())),
             Message::Session(_, request)
                 if request.takes_first_locks() && self.is_draining.load(Ordering::Relaxed) =>
@@ -142,7 +149,8 @@ impl Leader {
                 gateway.has_notifications.notify_one();
             }
         }
-        let index = self.group.commit_index();
+        // A transaction releases its locks only after its commit is applied here.
+        let index = self.group.applied_index();
         Some(Reply::Session { response, index })
     }
 

@@ -82,7 +82,7 @@ impl Leadership {
             task.spawn(start(&self.database));
         }
         let (log, group) = (Arc::clone(&self.log), self.group.clone());
-        let new = Leader::new(self.database.clone(), service, log, group);
+        let new = Leader::new(self.number, self.database.clone(), service, log, group);
         let leader = leader.insert(Arc::new(new));
         self.current.set(Some(Arc::clone(leader)));
         info!(member = self.number, "became the leader");

@@ -58,7 +58,7 @@ pub(crate) enum Reply {
     ReadIndex(u64),
     Session {
         response: Response,
-        /// Commit index after the request.
+        /// Applied index of the leader after the request. It includes the writes of all earlier holders of the locks.
         index: u64,
     },
     /// The epoch has ended, or the member does not lead the cluster.

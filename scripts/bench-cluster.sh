@@ -80,7 +80,7 @@ start_raft() {
 find_raft_leader() {
   for n in 1 2 3; do
     leader=$host:710$n
-    if "$tools/cluster-load" raft 1 1 "$leader" >/dev/null; then return; fi
+    if "$tools/cluster-load" raft 1 8 8 1 "$leader" >/dev/null; then return; fi
   done
   return 1
 }
@@ -106,7 +106,7 @@ measure() {
   local name=$1 reference=$2 results p50 p99
   shift 2
   "$@"
-  results=$("$tools/cluster-load" "$protocol" "$clients" "$seconds" "$leader")
+  results=$("$tools/cluster-load" "$protocol" "$clients" "$key_bytes" "$value_bytes" "$seconds" "$leader")
   stop
   read -r rate p50 p99 <<<"$results"
   printf '%-30s %9s %8s %8s %7s\n' "$name" "$rate" "$p50" "$p99" \
@@ -120,12 +120,15 @@ key_value=$(cargo build --locked --release -p pyralog-raft --bench key_value --m
   sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
 build_tools
 
-# A server accepts 250 clients from one address.
-for clients in 64 240; do
-  printf '\n%-30s %9s %8s %8s %7s\n' "$clients clients" writes/s 'p50 ms' 'p99 ms' ratio
+# The sizes are those of `etcdctl check perf`, and of the benchmarks in etcd's documentation.
+for load in '64 256 1024' '240 256 1024' '500 256 1024' '500 8 256'; do
+  read -r clients key_bytes value_bytes <<<"$load"
+  printf '\n%-30s %9s %8s %8s %7s\n' "$clients clients, $key_bytes + $value_bytes bytes" writes/s 'p50 ms' 'p99 ms' ratio
   measure "etcd $etcd_version, 3 members" '' start_etcd
   etcd_rate=$rate
   measure 'Raft and RocksDB, 3 members' "$etcd_rate" start_raft
+  # An SQL server accepts 250 clients from one address.
+  if ((clients > 250)); then continue; fi
   measure 'SQL, 3 members' "$etcd_rate" start_sql 3
   measure 'SQL, single server' '' start_sql 0
   measure 'SQL, 1 member' "$rate" start_sql 1

@@ -1,9 +1,9 @@
 // Command cluster-load measures durable writes, with the same clients for etcd, the key-value bench and SQL.
 //
-// Usage: cluster-load etcd|raft|sql CLIENTS SECONDS ADDRESS
+// Usage: cluster-load etcd|raft|sql CLIENTS KEY_BYTES VALUE_BYTES SECONDS ADDRESS
 //
-// Each client has a connection to the leader, and one write in flight: a new key of 256 random bytes with a value
-// of 1,024. The output is writes per second, and the 50th and 99th percentile of their latency in milliseconds.
+// Each client has a connection to the leader, and one write in flight: a random key with a random value.
+// The output is writes per second, and the 50th and 99th percentile of their latency in milliseconds.
 package main
 
 import (
@@ -25,12 +25,8 @@ import (
 	etcd "go.etcd.io/etcd/client/v3"
 )
 
-const (
-	keyBytes   = 256
-	valueBytes = 1024
-	// Writes that end in this time do not count.
-	warmUp = 2 * time.Second
-)
+// Writes that end in this time do not count.
+const warmUp = 2 * time.Second
 
 type putFunc func(key, value []byte) error
 
@@ -75,14 +71,15 @@ func must[T any](value T, err error) T {
 }
 
 func main() {
-	if len(os.Args) != 5 {
-		log.Fatal("usage: cluster-load etcd|raft|sql CLIENTS SECONDS ADDRESS")
+	if len(os.Args) != 7 {
+		log.Fatal("usage: cluster-load etcd|raft|sql CLIENTS KEY_BYTES VALUE_BYTES SECONDS ADDRESS")
 	}
 	clients := make([]putFunc, must(strconv.Atoi(os.Args[2])))
-	duration := time.Duration(must(strconv.Atoi(os.Args[3]))) * time.Second
+	keyBytes, valueBytes := must(strconv.Atoi(os.Args[3])), must(strconv.Atoi(os.Args[4]))
+	duration := time.Duration(must(strconv.Atoi(os.Args[5]))) * time.Second
 	time.AfterFunc(duration+time.Minute, func() { log.Fatal("the server does not respond") })
 	for i := range clients {
-		clients[i] = must(connect(context.Background(), os.Args[1], os.Args[4]))
+		clients[i] = must(connect(context.Background(), os.Args[1], os.Args[6]))
 	}
 	start := time.Now().Add(warmUp)
 	latencies := make([][]time.Duration, len(clients))

@@ -71,6 +71,14 @@ Examples:
   pyralog-node pyramid ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
     --member 10.0.0.2:5432,10.0.0.2:9092")]
     Token(CreateToken),
+    /// Revoke all join tokens
+    #[command(after_help = "\
+Members that have already joined remain; remove them with `pyralog cluster
+remove`.
+
+Examples:
+  pyralog cluster revoke-tokens ./cluster/member-1")]
+    RevokeTokens(ClusterDir),
     /// Get unique 64-bit ids from Obelisk members
     #[command(after_help = "\
 Prints one id on each line. If a member fails, another one issues the ids.

@@ -90,6 +90,7 @@ pub(super) fn run(verb: &ClusterCommand, console: &Console) -> Result<Exit, CliE
         ClusterCommand::Remove(args) => remove(args, console)?,
         ClusterCommand::Drain(args) => drain(args, console)?,
         ClusterCommand::Token(args) => create_token(args, console)?,
+        ClusterCommand::RevokeTokens(args) => revoke_tokens(args, console)?,
         ClusterCommand::Ids(args) => issue_ids(args, console)?,
     }
     Ok(Exit::Ok)
@@ -177,6 +178,16 @@ fn create_token(args: &CreateToken, console: &Console) -> Result<(), CliError> {
     let (client, runtime) = connect(&args.dir)?;
     let token = runtime.block_on(client.create_token(role))?.to_text();
     Ok(console.print(&format!("{}\n", *token), &TokenView { token: &token })?)
+}
+
+fn revoke_tokens(args: &ClusterDir, console: &Console) -> Result<(), CliError> {
+    let (client, runtime) = connect(&args.dir)?;
+    runtime.block_on(client.revoke_tokens())?;
+    console.info(format_args!(
+        "revoked all join tokens; to see who has joined: pyralog cluster status {}",
+        args.dir.display()
+    ));
+    Ok(())
 }
 
 fn issue_ids(args: &IssueIds, console: &Console) -> Result<(), CliError> {

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use pyralog_proxy::Proxies;
+use pyralog_server::{JoinToken, MemberDir};
 use tokio::runtime::Runtime;
 
 use crate::shell::{Shell, lock_process_spawn};
@@ -472,7 +473,8 @@ fn contains(dir: &Path, word: &str) -> bool {
     })
 }
 
-/// Erases a row while a member is down. Its log lacks the purged commands, so it gets a snapshot.
+/// Erases a row while a member is down. Its log lacks the purged commands, so it gets a snapshot, which also
+/// contains a join token.
 #[test]
 fn erased_rows_leave_the_files_of_all_members() {
     const WORD: &str = "Vb6Qm9Zt2LxRk4Hc";
@@ -490,6 +492,8 @@ fn erased_rows_leave_the_files_of_all_members() {
         assert!(start.elapsed() < TIMEOUT);
     }
     cluster.kill(away);
+    let token = (cluster.shell).run(&["cluster", "token", &Cluster::dir(other), "obelisk"]);
+    let token: JoinToken = token.stdout.parse().unwrap();
     cluster.sql(other, "ERASE name FROM t WHERE id = 1");
     cluster.wait_until_purged(leader, WORD);
     cluster.wait_until_purged(other, WORD);
@@ -499,6 +503,10 @@ fn erased_rows_leave_the_files_of_all_members() {
     cluster.kill(leader);
     let rows = cluster.sql(away, "SELECT * FROM t ORDER BY id");
     assert_eq!(rows, "id,name\n1,\n2,bob\n");
+    let dir = MemberDir::find(&cluster.shell.path(&Cluster::dir(away)));
+    let address = dir.unwrap().unwrap().member().peer_address.clone();
+    let joined = token.join_obelisk(&address, "127.0.0.1:7070".to_owned());
+    assert_eq!(Runtime::new().unwrap().block_on(joined).unwrap().get(), 512);
     cluster.kill(away);
     let run = cluster.shell.run(&["db", "verify", &Cluster::dir(away)]);
     assert_eq!(run.code, 0, "{run:?}");

@@ -248,5 +248,8 @@ fn tokens_admit_only_their_role_to_their_cluster() {
         scope.spawn(|| join("a", "unknown").assert_error(1, "rejected the join token"));
         join("b", "foreign").assert_error(1, "cannot reach the token's cluster");
     });
+    assert_eq!(run("cluster revoke-tokens all/member-1").code, 0);
+    // Before, the error named the role of the token.
+    join("c", "token").assert_error(1, "rejected the join token");
     assert_eq!(run("cluster status all/member-1").stdout.lines().count(), 3);
 }

@@ -8,7 +8,7 @@
 //! After a failed attempt to connect, requests fail at once until the next attempt.
 //!
 //! Bounded resources: the length of a frame; the requests under way on a connection, on both sides; the
-//! number of connections.
+//! number of connections. Unauthenticated connections evict each other, so they cannot lock members out.
 
 mod connection;
 mod frame;

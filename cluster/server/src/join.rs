@@ -59,7 +59,7 @@ pub enum JoinError {
     Unreachable(String),
     /// The cluster does not know the token.
     #[error(
-        "the cluster rejected the join token: it has expired or is unknown; create a new one with pyralog cluster token"
+        "the cluster rejected the join token: it has expired, was revoked, or is unknown; create a new one with pyralog cluster token"
     )]
     TokenRejected,
     /// The cluster has not added the member.
@@ -110,6 +110,11 @@ impl ClusterClient {
         let members = self.members().await.into_iter();
         let member_keys = members.map(|known| known.member.key).collect();
         Ok(JoinToken { seed, member_keys })
+    }
+
+    /// Revokes all join tokens. Members that have joined remain.
+    pub async fn revoke_tokens(&self) -> Result<(), ChangeClusterError> {
+        self.change(&Request::RevokeTokens).await.map(drop)
     }
 }
 
@@ -251,8 +256,21 @@ impl Membership {
         Ok(())
     }
 
+    pub(crate) async fn revoke_tokens(&self) -> Result<(), MembershipError> {
+        self.change_registry(RegistryCommand::RevokeTokens).await?;
+        info!("revoked all join tokens");
+        Ok(())
+    }
+
     /// Handles a request of the holder of a token.
     pub(crate) async fn respond_to_guest(&self, guest: MemberId, request: Request) -> Response {
+        // A new leader may not have applied a revocation yet.
+        let is_current = async || {
+            self.group.confirm_leadership().await && self.group.wait_for_read().await.is_ok()
+        };
+        if !matches!(request, Request::Status) && !is_current().await {
+            return Response::NotLeader;
+        }
         let registry = self.registry();
         let token = registry.valid_tokens(now()).find(|(id, _)| *id == guest);
         let Some((_, &TokenEntry { role, .. })) = token else {
@@ -260,7 +278,6 @@ impl Membership {
         };
         let joined = match (request, role) {
             (Request::Status, _) => return Response::Status(self.status().await),
-            _ if !self.group.confirm_leadership().await => return Response::NotLeader,
             (Request::JoinPyramid(member), JoinRole::Pyramid) => self.admit_pyramid(member).await,
             (Request::JoinObelisk(address), JoinRole::Obelisk) => self.admit_obelisk(address).await,
             _ => {

@@ -76,6 +76,8 @@ pub(crate) enum Request {
     JoinPyramid(NewMember),
     /// Assigns a worker id to the holder of a token, which has this address.
     JoinObelisk(String),
+    /// Revokes all join tokens.
+    RevokeTokens,
 }
 
 impl Request {
@@ -233,6 +235,7 @@ impl Membership {
             Request::AddToken(key, role) => {
                 self.add_token(key, role).await.map(|()| Response::Done)
             }
+            Request::RevokeTokens => self.revoke_tokens().await.map(|()| Response::Done),
             Request::Remove(number @ OBELISK_WORKER_ID_MIN..) => {
                 let removed = self
                     .change_registry(RegistryCommand::RemoveObelisk { number })

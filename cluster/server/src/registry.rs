@@ -89,6 +89,7 @@ pub(crate) enum RegistryCommand {
     RemoveObelisk {
         number: u16,
     },
+    RevokeTokens,
 }
 
 /// Result of a change: the worker id that it concerns or 0, or the reason why it was rejected.
@@ -115,6 +116,10 @@ impl Registry {
                 }
                 self.tokens.push((self.next_token, token));
                 self.next_token = self.next_token.wrapping_add(1);
+                Ok(0)
+            }
+            RegistryCommand::RevokeTokens => {
+                self.tokens.clear();
                 Ok(0)
             }
             RegistryCommand::AddObelisk { address } => {

@@ -1,6 +1,11 @@
 //! Incoming connections of other members.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
@@ -8,7 +13,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use pyralog_primitives::codec::Canonical as _;
 use tokio::io::{AsyncWriteExt as _, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use super::TcpNetwork;
@@ -18,9 +23,11 @@ use super::tls::peer_key;
 use crate::host::RaftHost;
 use crate::message::{MESSAGE_BYTES_MAX, Message, Response, SERVICE_BYTES_MAX};
 
-/// Maximum number of connections. Too low: large clusters fail. Too high: unauthenticated peers take
-/// more memory.
+/// Maximum number of connections. Too low: large clusters fail. Too high: they take more memory.
 const CONNECTION_COUNT_MAX: usize = 512;
+/// Maximum number of connections of peers that have not authenticated as members; a further one evicts another. Too low:
+/// a flood from few addresses evicts members during their handshake. Too high: no room is left for members.
+const UNAUTHENTICATED_COUNT_MAX: usize = 128;
 /// Time for the handshake. Too low: distant members are refused. Too high: unauthenticated peers keep
 /// connections.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -38,11 +45,28 @@ const GUEST_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to wait if the system allows no more connections. Too low: CPU time. Too high: delay.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Connection whose peer has not authenticated as a member so far.
+struct Unauthenticated {
+    ip: IpAddr,
+    task: AbortHandle,
+    is_member: Arc<AtomicBool>,
+}
+
+/// Returns the position of the oldest connection from the addresses that have the most.
+pub(super) fn select_evicted(ips: impl Iterator<Item = IpAddr>) -> Option<usize> {
+    let mut peers = BTreeMap::new();
+    for (position, ip) in ips.enumerate() {
+        peers.entry(ip).or_insert((0, Reverse(position))).0 += 1;
+    }
+    peers.into_values().max().map(|(_, Reverse(oldest))| oldest)
+}
+
 impl TcpNetwork {
     /// Accepts connections of other members for the groups of a host. Ends all of them when the future
     /// is dropped.
     pub async fn serve(self, listener: TcpListener, host: RaftHost) {
         let mut connections = JoinSet::new();
+        let mut unauthenticated = Vec::<Unauthenticated>::new();
         loop {
             while connections.len() >= CONNECTION_COUNT_MAX {
                 connections.join_next().await;
@@ -53,10 +77,25 @@ impl TcpNetwork {
                 continue;
             };
             let (network, host) = (self.clone(), host.clone());
-            connections.spawn(async move {
-                if let Err(error) = serve_connection(&network, stream, &host).await {
+            unauthenticated
+                .retain(|peer| !peer.task.is_finished() && !peer.is_member.load(Ordering::Relaxed));
+            if unauthenticated.len() >= UNAUTHENTICATED_COUNT_MAX
+                && let Some(evicted) = select_evicted(unauthenticated.iter().map(|peer| peer.ip))
+            {
+                unauthenticated.remove(evicted).task.abort();
+            }
+            let is_member = Arc::<AtomicBool>::default();
+            let of_task = Arc::clone(&is_member);
+            let task = connections.spawn(async move {
+                if let Err(error) = serve_connection(&network, stream, &host, &of_task).await {
                     tracing::debug!(%address, %error, "a connection of a member has ended");
                 }
+            });
+            let ip = address.ip();
+            unauthenticated.push(Unauthenticated {
+                ip,
+                task,
+                is_member,
             });
         }
     }
@@ -66,6 +105,7 @@ async fn serve_connection(
     network: &TcpNetwork,
     stream: TcpStream,
     host: &RaftHost,
+    was_member: &AtomicBool,
 ) -> io::Result<()> {
     configure(&stream)?;
     let stream = timeout(HANDSHAKE_TIMEOUT, network.0.tls.acceptor.accept(stream)).await??;
@@ -81,6 +121,7 @@ async fn serve_connection(
     let (mut requests, mut bytes) = (FuturesUnordered::new(), 0);
     loop {
         let is_member = network.member(&key).is_some();
+        was_member.store(is_member, Ordering::Relaxed);
         let (count_max, message_bytes_max) = if is_member {
             (REQUEST_COUNT_MAX, MESSAGE_BYTES_MAX)
         } else {

@@ -55,7 +55,10 @@ fn count_segments(dir: &Path) -> usize {
 }
 
 fn oldest_segment(dir: &Path) -> u64 {
-    read_files(dir).keys().find_map(|name| parse_name(name)).unwrap()
+    read_files(dir)
+        .keys()
+        .find_map(|name| parse_name(name))
+        .unwrap()
 }
 
 fn contains(dir: &Path, text: &[u8]) -> bool {

@@ -64,7 +64,7 @@ impl FileLimits {
 }
 
 /// Raises the soft limit to the hard limit, and returns the result.
-fn raise_limit() -> u64 {
+pub(crate) fn raise_limit() -> u64 {
     const NO_LIMIT: u64 = u64::MAX;
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = Rlimit {

@@ -24,6 +24,7 @@ pub(crate) use self::pyramid::run_pyramid;
 use crate::args::Args;
 use crate::error::NodeError;
 use crate::exit::Exit;
+use crate::file_limits::raise_limit;
 use crate::home::read_text;
 use crate::run::init_log;
 use crate::shutdown::Signals;
@@ -157,6 +158,8 @@ fn run_role(
         return Err(RoleError::Usage(message).into());
     }
     let _log = init_log(args, Format::Pretty, "info")?;
+    // With the usual soft limit of 1,024, clients could leave no descriptor for the next file of the Raft log.
+    raise_limit();
     let runtime = Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(NodeError::io("start", "the runtime".as_ref()))?;
     let ended = runtime.block_on(role);

@@ -16,7 +16,7 @@ use crate::compaction::Compaction;
 use crate::error::StartError;
 use crate::group::{ElectionTiming, Group, PROPOSED_KIBIBYTES_MAX};
 use crate::heartbeat::Heartbeats;
-use crate::log::LogStore;
+use crate::log::{GcMode, LogStore};
 use crate::proposer::Proposer;
 use crate::server::Transfer;
 use crate::state_machine::StateMachine;
@@ -243,6 +243,8 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
 
 /// Purges long logs, one after the other, until the host is dropped.
 async fn compact<Rt: AsyncRuntime>(host: Weak<Inner<Rt>>, compaction: Compaction) {
+    // A crash may have left erased data in entries that a snapshot has replaced.
+    let mut mode = GcMode::Full;
     loop {
         Rt::sleep(compaction.interval).await;
         let Some(host) = host.upgrade().map(RaftHost) else {
@@ -255,6 +257,7 @@ async fn compact<Rt: AsyncRuntime>(host: Weak<Inner<Rt>>, compaction: Compaction
             compaction.run(&group).await;
             group.log.shrink_tail();
         }
-        host.0.logs.collect_garbage().await;
+        host.0.logs.collect_garbage(mode).await;
+        mode = GcMode::Incremental;
     }
 }

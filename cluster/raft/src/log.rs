@@ -183,8 +183,8 @@ impl LogStore {
     }
 
     /// Frees the disk space of purged entries.
-    pub(crate) async fn collect_garbage(&self) {
-        self.shared.collect_garbage(GcMode::Incremental).await;
+    pub(crate) async fn collect_garbage(&self, mode: GcMode) {
+        self.shared.collect_garbage(mode).await;
     }
 
     /// Writes what is queued, and closes the files. Later writes fail.

@@ -8,7 +8,7 @@
 //! After a failed attempt to connect, requests fail at once until the next attempt.
 //!
 //! Bounded resources: the length of a frame; the requests under way on a connection, on both sides; the
-//! number of connections. Unauthenticated connections evict each other, so they cannot lock members out.
+//! number of connections. Unauthenticated connections evict each other, so a flood from few addresses cannot lock members out.
 
 mod connection;
 mod frame;
@@ -196,7 +196,7 @@ impl Transport for TcpNetwork {
             let memory = memory.await.map_err(|_| closed())?;
             let (reply, response) = oneshot::channel();
             let mut encoded = Vec::with_capacity(bytes);
-            borsh::to_writer(&mut encoded, &message).expect("memory accepts every byte");
+            borsh::to_writer(&mut encoded, &message).expect("writing to memory cannot fail");
             let call = Call {
                 message: encoded,
                 reply,

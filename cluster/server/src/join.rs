@@ -257,6 +257,7 @@ impl Membership {
     }
 
     pub(crate) async fn revoke_tokens(&self) -> Result<(), MembershipError> {
+        let _no_joins = self.joins.write().await;
         self.change_registry(RegistryCommand::RevokeTokens).await?;
         info!("revoked all join tokens");
         Ok(())
@@ -264,6 +265,7 @@ impl Membership {
 
     /// Handles a request of the holder of a token.
     pub(crate) async fn respond_to_guest(&self, guest: MemberId, request: Request) -> Response {
+        let _join = self.joins.read().await;
         // A new leader may not have applied a revocation yet.
         let is_current = async || {
             self.group.confirm_leadership().await && self.group.wait_for_read().await.is_ok()

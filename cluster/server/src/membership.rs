@@ -172,6 +172,8 @@ pub(crate) struct Membership {
     pub(crate) cluster: Hash,
     /// Held while the members of the group change.
     pub(crate) changing: Arc<Mutex<()>>,
+    /// Held shared by each request of a token holder, so that none is admitted after a revocation has returned.
+    pub(crate) joins: Arc<tokio::sync::RwLock<()>>,
     /// `None` in the cluster of a validator.
     pub(crate) registry: Option<watch::Receiver<Registry>>,
 }

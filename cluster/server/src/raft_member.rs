@@ -90,6 +90,7 @@ impl RaftMember {
             dir: dir.path.clone(),
             cluster: dir.settings.id,
             changing: Arc::default(),
+            joins: Arc::default(),
             registry,
         };
         host.set_service(Arc::new(membership.clone()));

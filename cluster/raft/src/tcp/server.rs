@@ -53,9 +53,14 @@ struct Unauthenticated {
 }
 
 /// Returns the position of the oldest connection from the addresses that have the most.
-pub(super) fn select_evicted(ips: impl Iterator<Item = IpAddr>) -> Option<usize> {
+pub(super) fn select_victim(ips: impl Iterator<Item = IpAddr>) -> Option<usize> {
     let mut peers = BTreeMap::new();
     for (position, ip) in ips.enumerate() {
+        // A single host often has all addresses of a /64 network.
+        let ip = match ip.to_canonical() {
+            IpAddr::V6(ip) => IpAddr::V6((ip.to_bits() >> 64 << 64).into()),
+            ip @ IpAddr::V4(_) => ip,
+        };
         peers.entry(ip).or_insert((0, Reverse(position))).0 += 1;
     }
     peers.into_values().max().map(|(_, Reverse(oldest))| oldest)
@@ -80,15 +85,16 @@ impl TcpNetwork {
             unauthenticated
                 .retain(|peer| !peer.task.is_finished() && !peer.is_member.load(Ordering::Relaxed));
             if unauthenticated.len() >= UNAUTHENTICATED_COUNT_MAX
-                && let Some(evicted) = select_evicted(unauthenticated.iter().map(|peer| peer.ip))
+                && let Some(evicted) = select_victim(unauthenticated.iter().map(|peer| peer.ip))
             {
                 unauthenticated.remove(evicted).task.abort();
             }
             let is_member = Arc::<AtomicBool>::default();
-            let of_task = Arc::clone(&is_member);
+            let task_is_member = Arc::clone(&is_member);
             let task = connections.spawn(async move {
-                if let Err(error) = serve_connection(&network, stream, &host, &of_task).await {
-                    tracing::debug!(%address, %error, "a connection of a member has ended");
+                if let Err(error) = serve_connection(&network, stream, &host, &task_is_member).await
+                {
+                    tracing::debug!(%address, %error, "peer connection closed");
                 }
             });
             let ip = address.ip();
@@ -105,7 +111,7 @@ async fn serve_connection(
     network: &TcpNetwork,
     stream: TcpStream,
     host: &RaftHost,
-    was_member: &AtomicBool,
+    is_authenticated: &AtomicBool,
 ) -> io::Result<()> {
     configure(&stream)?;
     let stream = timeout(HANDSHAKE_TIMEOUT, network.0.tls.acceptor.accept(stream)).await??;
@@ -121,7 +127,7 @@ async fn serve_connection(
     let (mut requests, mut bytes) = (FuturesUnordered::new(), 0);
     loop {
         let is_member = network.member(&key).is_some();
-        was_member.store(is_member, Ordering::Relaxed);
+        is_authenticated.store(is_member, Ordering::Relaxed);
         let (count_max, message_bytes_max) = if is_member {
             (REQUEST_COUNT_MAX, MESSAGE_BYTES_MAX)
         } else {

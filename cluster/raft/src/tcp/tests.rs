@@ -504,7 +504,9 @@ async fn sole_voter_leads_again_after_a_restart() {
 #[test]
 fn flood_evicts_its_own_oldest_connection() {
     let evicted =
-        |hosts: &[u8]| server::select_evicted(hosts.iter().map(|host| [10, 0, 0, *host].into()));
+        |hosts: &[u8]| server::select_victim(hosts.iter().map(|host| [10, 0, 0, *host].into()));
     assert_eq!(evicted(&[1, 9, 2, 9, 9, 2]), Some(1));
     assert_eq!(evicted(&[2, 1, 3]), Some(0));
+    let ips = ["fd00:1::1", "fd00:2::1", "fd00:2::2"].map(|ip| ip.parse().unwrap());
+    assert_eq!(server::select_victim(ips.into_iter()), Some(1));
 }

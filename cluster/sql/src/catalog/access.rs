@@ -406,6 +406,12 @@ impl Catalog {
         text.push('/');
         text + &name(grant.grantor)
     }
+
+    /// Returns the `aclitem` of the owner of a configuration parameter: `SET` and `ALTER SYSTEM`, which cannot be granted.
+    pub(crate) fn parameter_grant_text(&self, owner: ObjectId) -> String {
+        let name = quote_role(&self.role_name(owner));
+        format!("{name}=sA/{name}")
+    }
 }
 
 /// Quotes the name of a role in an `aclitem`, which needs it for other names than SQL.

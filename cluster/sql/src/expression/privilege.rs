@@ -181,6 +181,7 @@ pub(super) fn has_role(
 
 /// Returns the privileges of a new object: `acldefault`.
 pub(super) fn default_list(arguments: &[Datum], catalog: &Catalog) -> Result<Datum, SqlError> {
+    let owner = argument_id(arguments, 1).unwrap_or(ObjectId::new(0));
     let class = match argument_text(arguments, 0).as_str() {
         "r" => ObjectClass::Relation,
         "s" => ObjectClass::Sequence,
@@ -194,12 +195,12 @@ pub(super) fn default_list(arguments: &[Datum], catalog: &Catalog) -> Result<Dat
                 "F" | "S" => (Privileges::USAGE, false),
                 "t" => (Privileges::CREATE, false),
                 "c" => return array::build(Vec::new()),
+                "p" => return array::build(vec![text(&catalog.parameter_grant_text(owner))]),
                 _ => {
                     let message = format!("unrecognized object type abbreviation: {kind}");
                     return Err(SqlError::parameter(message));
                 }
             };
-            let owner = argument_id(arguments, 1).unwrap_or(ObjectId::new(0));
             let grant = |grantee| Grant {
                 grantee,
                 grantor: owner,
@@ -213,7 +214,6 @@ pub(super) fn default_list(arguments: &[Datum], catalog: &Catalog) -> Result<Dat
             return grant_list(&grants.collect::<Vec<_>>(), catalog);
         }
     };
-    let owner = argument_id(arguments, 1).unwrap_or(ObjectId::new(0));
     grant_list(&class.default_grants(owner), catalog)
 }
 

@@ -1,7 +1,7 @@
 //! Group commit on the leader: commands that arrive while a batch is replicated form the next batch.
 //!
 //! Each batch costs a sync on every member and several messages, whatever its size. Without this queue, each
-//! proposal starts replication at once, and the members spend most of their CPU time on small batches.
+//! proposal starts replication at once, so batches stay smaller, and the members sync more often.
 //!
 //! Invariant: commands reach openraft in the order in which they were queued. A command to an idle group is not delayed.
 

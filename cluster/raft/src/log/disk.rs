@@ -307,8 +307,8 @@ fn read_records(
 }
 
 impl Content {
-    /// Returns the oldest segment to keep. The older ones are at least half garbage, both in total and in the newest of
-    /// them.
+    /// Returns the oldest segment to keep. Together, the older segments are at least half garbage, and so is the newest
+    /// of them.
     fn gc_horizon(&self) -> u64 {
         let mut live = BTreeMap::<u64, u64>::new();
         for (.., location) in self.index.locations() {
@@ -316,7 +316,7 @@ impl Content {
         }
         let (mut first, mut live_bytes, mut bytes) = (self.index.first_segment, 0, 0);
         for (&next, segment) in self.segments.range(first + 1..) {
-            // The segment before it.
+            // Each header has the length of the previous segment.
             let length = segment.header.previous_end;
             let live_length = live.get(&(next - 1)).copied().unwrap_or(0);
             (live_bytes, bytes) = (live_bytes + live_length, bytes + length);

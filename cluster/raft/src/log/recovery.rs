@@ -7,8 +7,8 @@
 //! - no frame follows a torn one;
 //! - the file `ACKNOWLEDGED` has the end of the last synced frame.
 //!
-//! That file is not synced: after a power loss it may be behind, but never ahead. If the disk then also loses or corrupts
-//! the very end of the log, recovery takes that for a torn write.
+//! `ACKNOWLEDGED` is not synced: after a power loss it may lag, but is never ahead. If the disk then also loses or
+//! corrupts the end of the log, recovery treats that as a torn write.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};

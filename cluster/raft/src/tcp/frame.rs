@@ -70,7 +70,7 @@ pub(super) async fn write_frame(
 ) -> io::Result<()> {
     let length = u32::try_from(NUMBER_BYTES + body.len()).map_err(io::Error::other)?;
     let (length, number) = (length.to_be_bytes(), number.to_be_bytes());
-    // One write: otherwise a long body follows its header in a packet of its own, which wakes the receiver twice.
+    // Write the header and the body in one vectored call, so that the header is not sent in a packet of its own.
     let mut frame = Buf::chain(&length[..], &number[..]).chain(body);
     stream.write_all_buf(&mut frame).await
 }

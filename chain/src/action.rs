@@ -1,4 +1,4 @@
-//! Executes actions against the state and defines their errors.
+//! Executes actions against the state.
 
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
 use pyralog_primitives::merkle::{Extension, Peaks};
@@ -7,131 +7,20 @@ use pyralog_primitives::state::{
     AccountState, JournalState, NamespaceState, NotarizationState, StateKey,
 };
 use pyralog_primitives::write_set::StateValue;
-use pyralog_primitives::{Address, Amount, FailureCode, Hash, Height, LeafIndex, TimestampMs};
+use pyralog_primitives::{Address, Amount, Hash, Height, LeafIndex, TimestampMs};
 
+use crate::action_error::{ActionError, ActionFailure};
 use crate::events;
 use crate::fees::expect_within_supply;
-use crate::overlay::{Overlay, StateError, StateReader};
-
-/// Reason why an action failed. The sender still pays the fee.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ActionError {
-    /// The transaction reached its compute limit before this action.
-    #[error("compute limit exceeded: raise compute_max")]
-    ComputeExceeded,
-    /// The sender's balance, minus the reserved fee, is lower than the amount.
-    #[error("insufficient balance: the transfer exceeds the balance minus the reserved fee")]
-    BalanceTooLow,
-    /// Another account owns the namespace: it was the first to write to it.
-    #[error("the namespace belongs to another account")]
-    ForeignNamespace,
-    /// The key does not exist.
-    #[error("the key does not exist")]
-    UnknownKey,
-    /// The journal does not exist.
-    #[error("the journal does not exist; open it first")]
-    UnknownJournal,
-    /// The journal belongs to another account, or has another keeper.
-    #[error("this account may not write to the journal")]
-    ForeignJournal,
-    /// The journal already exists.
-    #[error("a journal with this name already exists")]
-    JournalExists,
-    /// The journal has the maximum number of entries.
-    #[error("the journal is full")]
-    JournalFull,
-    /// The hash is already notarized; the first notarization remains valid.
-    #[error("this hash is already notarized")]
-    AlreadyNotarized,
-    /// The journal does not have the number of entries that the extension begins with.
-    #[error("the journal has another number of entries than the extension begins with")]
-    EntryCountMismatch,
-    /// The action is for journals with a keeper, and this one has none, or the reverse.
-    #[error(
-        "wrong type of journal: `append` needs one without a keeper, `extend` and `set_keeper` one \
-         with a keeper"
-    )]
-    WrongJournalType,
-}
-
-impl ActionError {
-    /// All errors, in the order of their codes.
-    pub const ALL: [Self; 11] = [
-        Self::ComputeExceeded,
-        Self::BalanceTooLow,
-        Self::ForeignNamespace,
-        Self::UnknownKey,
-        Self::UnknownJournal,
-        Self::ForeignJournal,
-        Self::JournalExists,
-        Self::JournalFull,
-        Self::AlreadyNotarized,
-        Self::EntryCountMismatch,
-        Self::WrongJournalType,
-    ];
-
-    /// Returns the failure code used in receipts. Codes never change their meaning.
-    pub fn code(self) -> FailureCode {
-        FailureCode::new(match self {
-            Self::ComputeExceeded => 1,
-            Self::BalanceTooLow => 2,
-            Self::ForeignNamespace => 3,
-            Self::UnknownKey => 4,
-            Self::UnknownJournal => 5,
-            Self::ForeignJournal => 6,
-            Self::JournalExists => 7,
-            Self::JournalFull => 8,
-            Self::AlreadyNotarized => 9,
-            Self::EntryCountMismatch => 10,
-            Self::WrongJournalType => 11,
-        })
-    }
-
-    /// Returns the error with this code, or `None` for a code of a newer version.
-    pub fn from_code(code: FailureCode) -> Option<Self> {
-        Self::ALL.into_iter().find(|error| error.code() == code)
-    }
-
-    /// Returns the machine-readable reason. It never changes its meaning.
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::ComputeExceeded => "compute_exceeded",
-            Self::BalanceTooLow => "balance_too_low",
-            Self::ForeignNamespace => "foreign_namespace",
-            Self::UnknownKey => "unknown_key",
-            Self::UnknownJournal => "unknown_journal",
-            Self::ForeignJournal => "foreign_journal",
-            Self::JournalExists => "journal_exists",
-            Self::JournalFull => "journal_full",
-            Self::AlreadyNotarized => "already_notarized",
-            Self::EntryCountMismatch => "entry_count_mismatch",
-            Self::WrongJournalType => "wrong_journal_type",
-        }
-    }
-}
-
-/// Failure of an action, or an error of the state below it.
-pub(crate) enum ActionFailure<E> {
-    Action(ActionError),
-    State(StateError<E>),
-}
-
-impl<E> From<ActionError> for ActionFailure<E> {
-    fn from(error: ActionError) -> Self {
-        Self::Action(error)
-    }
-}
-
-impl<E> From<StateError<E>> for ActionFailure<E> {
-    fn from(error: StateError<E>) -> Self {
-        Self::State(error)
-    }
-}
+use crate::membership::MembershipExecutor;
+use crate::overlay::{Overlay, StateReader};
+use crate::rules::Rules;
 
 /// Executes the actions of one transaction. The sender's account is held outside the
 /// state until the transaction ends.
 pub(crate) struct ActionExecutor<'a, R> {
     pub(crate) state: &'a mut Overlay<R>,
+    pub(crate) rules: &'a Rules,
     pub(crate) sender: Address,
     pub(crate) account: &'a mut AccountState,
     pub(crate) height: Height,
@@ -153,7 +42,41 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             Action::OpenJournal { journal, writers } => self.open_journal(journal, *writers),
             Action::Extend { journal, entries } => self.extend(journal, entries),
             Action::SetKeeper { journal, keeper } => self.set_keeper(journal, *keeper),
+            Action::Staking(action) => {
+                self.with_membership(|executor, sender| executor.run_staking(sender, action))
+            }
+            Action::Governance(action) => {
+                self.with_membership(|executor, sender| executor.run_governance(sender, action))
+            }
+            Action::ReportEvidence { evidence } => {
+                self.with_membership(|executor, sender| executor.report_evidence(sender, evidence))
+            }
         }
+    }
+
+    /// Runs a function that may change any account, including that of the sender.
+    fn with_membership<T>(
+        &mut self,
+        run: impl FnOnce(&mut MembershipExecutor<'_, R>, Address) -> Result<T, ActionFailure<R::Error>>,
+    ) -> Result<T, ActionFailure<R::Error>> {
+        let address = self.sender;
+        self.state.put(StateKey::Account { address }, self.account);
+        let executor = MembershipExecutor::new(self.state, self.rules, self.height, self.time);
+        let result = run(
+            &mut executor.ok_or(ActionError::UnsupportedAction)?,
+            address,
+        )?;
+        *self.account = self.state.account(address)?;
+        Ok(result)
+    }
+
+    /// Charges the state deposit for a key that is about to be written, if the key is new.
+    fn charge_if_new(&mut self, key: &StateKey) -> Result<(), ActionFailure<R::Error>> {
+        let deposit = self.rules.config.state_deposit();
+        if deposit > Amount::ZERO && self.state.get(key)?.is_none() {
+            self.with_membership(|executor, sender| executor.charge_deposit(sender, deposit))?;
+        }
+        Ok(())
     }
 
     fn transfer(&mut self, to: Address, amount: Amount) -> Result<Event, ActionFailure<R::Error>> {
@@ -164,6 +87,9 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             let mut receiver = self.state.account(to)?;
             receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
             self.account.balance = left;
+            if amount > Amount::ZERO {
+                self.charge_if_new(&StateKey::Account { address: to })?;
+            }
             self.state.put_account(to, &receiver);
         }
         Ok(events::transfer(self.sender, to, amount))
@@ -180,10 +106,13 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         };
         if self.check_namespace_owner(&namespace_key)?.is_none() {
             let owner = self.sender;
+            self.charge_if_new(&namespace_key)?;
             self.state.put(namespace_key, &NamespaceState { owner });
         }
         let value = StateValue::new(value.to_vec()).expect("a value of an action fits the state");
-        self.state.set(entry_key(namespace, key), Some(value));
+        let entry = entry_key(namespace, key);
+        self.charge_if_new(&entry)?;
+        self.state.set(entry, Some(value));
         Ok(events::put(namespace, key))
     }
 
@@ -198,6 +127,10 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             return Err(ActionError::UnknownKey.into());
         }
         self.state.set(entry, None);
+        let deposit = self.rules.config.state_deposit();
+        if deposit > Amount::ZERO {
+            self.with_membership(|executor, sender| Ok(executor.refund_deposit(sender, deposit)?))?;
+        }
         Ok(events::delete(namespace, key))
     }
 
@@ -221,6 +154,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         if self.state.get(&key)?.is_some() {
             return Err(ActionError::JournalExists.into());
         }
+        self.charge_if_new(&key)?;
         let state = JournalState {
             owner: self.sender,
             writers,
@@ -309,6 +243,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         if self.state.get(&key)?.is_some() {
             return Err(ActionError::AlreadyNotarized.into());
         }
+        self.charge_if_new(&key)?;
         let state = NotarizationState {
             by: self.sender,
             height: self.height,
@@ -331,3 +266,6 @@ fn journal_key(journal: &Name) -> StateKey {
         journal: journal.clone(),
     }
 }
+
+// The mempool counts twice this size for each action.
+const _: () = assert!(size_of::<Action>() <= 96);

@@ -20,6 +20,9 @@ const APPEND_COST: u64 = 8_000;
 /// Cost of each byte stored in the state. Too low: filling the disks of all nodes is
 /// cheap. Too high: storing documents is expensive.
 const STORED_BYTE_COST: u64 = 20;
+/// Cost of a staking or governance action, and of evidence. Such an action verifies up to two
+/// signatures, and changes a record for each delegation of the sender or for each open proposal.
+const MEMBERSHIP_COST: u64 = 400_000;
 
 /// Base cost of a transaction, before its first action.
 pub const TRANSACTION_COMPUTE: Compute = Compute::new(TRANSACTION_COST);
@@ -36,6 +39,9 @@ pub fn action_compute(action: &Action) -> Compute {
         | Action::Notarize { .. }
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => WRITE_COST,
+        Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
+            MEMBERSHIP_COST
+        }
     })
 }
 

@@ -4,9 +4,10 @@
 use borsh::BorshSerialize;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::codec::{Bytes, List};
+use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::state::JournalState;
-use pyralog_primitives::{Address, Amount, Hash, LeafIndex};
+use pyralog_primitives::{Address, Amount, Hash, LeafIndex, ProposalId};
 
 const AMOUNT: Name = Name::from_static("amount");
 const COUNT: Name = Name::from_static("count");
@@ -18,8 +19,11 @@ const KEEPER: Name = Name::from_static("keeper");
 const KEY: Name = Name::from_static("key");
 const NAMESPACE: Name = Name::from_static("namespace");
 const OWNER: Name = Name::from_static("owner");
+const OPTION: Name = Name::from_static("option");
+const PROPOSAL: Name = Name::from_static("proposal");
 const ROOT: Name = Name::from_static("root");
 const TO: Name = Name::from_static("to");
+const VALIDATOR: Name = Name::from_static("validator");
 
 pub(crate) fn transfer(from: Address, to: Address, amount: Amount) -> Event {
     let attributes = vec![
@@ -68,6 +72,52 @@ pub(crate) fn notarize(digest: Hash) -> Event {
         Name::from_static("notarize"),
         vec![attribute(DIGEST, &digest)],
     )
+}
+
+/// Returns the event of an action that concerns a validator, and may move tokens.
+pub(crate) fn validator(
+    name: &'static str,
+    from: Address,
+    validator: Address,
+    amount: Option<Amount>,
+) -> Event {
+    let mut attributes = vec![attribute(FROM, &from), attribute(VALIDATOR, &validator)];
+    attributes.extend(amount.map(|amount| attribute(AMOUNT, &amount)));
+    event(Name::from_static(name), attributes)
+}
+
+pub(crate) fn redelegate(
+    from: Address,
+    source: Address,
+    destination: Address,
+    amount: Amount,
+) -> Event {
+    let attributes = vec![
+        attribute(FROM, &from),
+        attribute(VALIDATOR, &source),
+        attribute(TO, &destination),
+        attribute(AMOUNT, &amount),
+    ];
+    event(Name::from_static("redelegate"), attributes)
+}
+
+pub(crate) fn withdraw_rewards(to: Address, amount: Amount) -> Event {
+    let attributes = vec![attribute(TO, &to), attribute(AMOUNT, &amount)];
+    event(Name::from_static("withdraw_rewards"), attributes)
+}
+
+pub(crate) fn propose(from: Address, proposal: ProposalId) -> Event {
+    let attributes = vec![attribute(FROM, &from), attribute(PROPOSAL, &proposal)];
+    event(Name::from_static("submit_proposal"), attributes)
+}
+
+pub(crate) fn vote(from: Address, proposal: ProposalId, option: VoteOption) -> Event {
+    let attributes = vec![
+        attribute(FROM, &from),
+        attribute(PROPOSAL, &proposal),
+        attribute(OPTION, &option),
+    ];
+    event(Name::from_static("vote"), attributes)
 }
 
 fn entry(namespace: &Name, key: &Key) -> Vec<Attribute> {

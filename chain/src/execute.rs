@@ -13,26 +13,32 @@
 //! The maximum fee is reserved before the actions run, so no action can spend it. Tips
 //! are paid at the end of the block.
 
-use pyralog_genesis::Parameters;
+use std::collections::BTreeMap;
+
+use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::{Event, Outcome, Receipt};
-use pyralog_primitives::state::{AccountState, ChainState, OffenceState, StateKey};
+use pyralog_primitives::state::{AccountState, ChainState, StateKey};
 use pyralog_primitives::transaction::TransactionBody;
-use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::vote::Offence;
+use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, Height, Nonce, TimestampMs, TransactionId,
 };
 
-use crate::action::{ActionError, ActionExecutor, ActionFailure};
+use crate::action::ActionExecutor;
+use crate::action_error::{ActionError, ActionFailure};
 use crate::compute::{TRANSACTION_COMPUTE, action_compute};
+use crate::evidence::record_evidence;
 use crate::fees::{Usage, expect_within_supply, fee, next_base_fee};
+use crate::invalid_block::InvalidEvidence;
 use crate::invalid_transaction::{Conditions, InvalidTransaction};
+use crate::membership::MembershipExecutor;
 use crate::missed_blocks;
 use crate::overlay::{Overlay, StateError, StateReader};
-use crate::write_size::{BLOCK_WRITE_BYTES_MAX, receipt_bytes};
+use crate::rules::Rules;
+use crate::write_size::{BLOCK_WRITE_BYTES_MAX, MEMBERSHIP_END_BYTES, receipt_bytes};
 
 /// Block data available to transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,37 +88,41 @@ pub struct ExecutionOutput {
 #[derive(Debug)]
 pub struct Execution<'a, R> {
     state: Overlay<R>,
-    parameters: &'a Parameters,
+    rules: &'a Rules,
     context: BlockContext,
     chain: ChainState,
     used: Usage,
     tips: Amount,
     receipts: Vec<Receipt>,
-    /// Total size of the receipts.
-    receipt_bytes: usize,
+    /// Write capacity in use besides the state changes: the receipts, and a reserve for the end of the block.
+    other_bytes: usize,
+    /// Number of transactions by sender, if a rate limit replaces the base fee.
+    sent_counts: BTreeMap<Address, u64>,
 }
 
 impl<'a, R: StateReader> Execution<'a, R> {
     /// Starts the execution of a block on the state after its parent.
     pub fn new(
         state: R,
-        parameters: &'a Parameters,
+        rules: &'a Rules,
         context: BlockContext,
     ) -> Result<Self, StateError<R::Error>> {
         let state = Overlay::new(state);
-        let chain = state.read(&StateKey::Chain)?;
-        let chain = chain.ok_or(StateError::Corrupt {
-            key: StateKey::Chain,
-        })?;
+        let chain = state.require(StateKey::Chain)?;
         Ok(Self {
             state,
-            parameters,
+            rules,
             context,
             chain,
             used: Usage::default(),
             tips: Amount::ZERO,
             receipts: Vec::new(),
-            receipt_bytes: 0,
+            other_bytes: if rules.config.membership.is_some() {
+                MEMBERSHIP_END_BYTES
+            } else {
+                0
+            },
+            sent_counts: BTreeMap::new(),
         })
     }
 
@@ -123,7 +133,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
 
     /// Returns the remaining capacity of the block.
     pub fn remaining_capacity(&self) -> Usage {
-        Usage::block_capacity(self.parameters).minus(self.used)
+        Usage::block_capacity(&self.rules.config.parameters).minus(self.used)
     }
 
     /// Executes the next transaction and adds its receipt.
@@ -139,7 +149,13 @@ impl<'a, R: StateReader> Execution<'a, R> {
         let mut account = before;
         account.balance = expect_within_supply(account.balance.checked_sub(body.fee_max));
         let (compute_used, outcome) = self.run(body, sender, &mut account)?;
-        let paid = fee(self.chain.base_fee, bytes, compute_used, body.tip);
+        let is_free = self.rules.config.free_transactions_per_block().is_some();
+        let base_fee = if is_free {
+            Amount::ZERO
+        } else {
+            self.chain.base_fee
+        };
+        let paid = fee(base_fee, bytes, compute_used, body.tip);
         let fee_paid = paid.expect("it is at most fee_max, which the check compared it with");
         if let Outcome::Failed { .. } = outcome {
             self.state.rollback();
@@ -156,6 +172,9 @@ impl<'a, R: StateReader> Execution<'a, R> {
             outcome,
         };
         self.add_receipt(receipt)?;
+        if is_free {
+            *self.sent_counts.entry(sender).or_default() += 1;
+        }
         self.charge(fee_paid, body.tip);
         self.used = self.used.plus(bytes, compute_used);
         Ok(())
@@ -164,13 +183,13 @@ impl<'a, R: StateReader> Execution<'a, R> {
     /// Adds the receipt of a transaction. Rolls back the transaction if the block would
     /// write too much.
     fn add_receipt(&mut self, receipt: Receipt) -> Result<(), InvalidTransaction> {
-        let receipt_bytes = self.receipt_bytes + receipt_bytes(&receipt);
-        let needed = byte_count(self.state.write_bytes() + receipt_bytes);
+        let other_bytes = self.other_bytes + receipt_bytes(&receipt);
+        let needed = byte_count(self.state.write_bytes() + other_bytes);
         if needed > BLOCK_WRITE_BYTES_MAX {
             self.state.rollback();
             return Err(InvalidTransaction::TooManyWrites { needed });
         }
-        self.receipt_bytes = receipt_bytes;
+        self.other_bytes = other_bytes;
         self.receipts.push(receipt);
         Ok(())
     }
@@ -182,11 +201,16 @@ impl<'a, R: StateReader> Execution<'a, R> {
         account: &AccountState,
     ) -> Result<Nonce, InvalidTransaction> {
         let conditions = Conditions {
-            parameters: self.parameters,
+            parameters: &self.rules.config.parameters,
             height: self.context.height,
             base_fee: self.chain.base_fee,
         };
         let next_nonce = conditions.check(body, bytes, account)?;
+        if let Some(max) = self.rules.config.free_transactions_per_block()
+            && self.sent_counts.get(&body.sender.address()) >= Some(&max)
+        {
+            return Err(InvalidTransaction::RateLimited { max });
+        }
         let left = self.remaining_capacity();
         if body.compute_max > left.compute {
             return Err(InvalidTransaction::NoComputeLeft {
@@ -213,6 +237,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
         self.state.set_savepoint();
         let mut actions = ActionExecutor {
             state: &mut self.state,
+            rules: self.rules,
             sender,
             account,
             height: self.context.height,
@@ -252,27 +277,44 @@ impl<'a, R: StateReader> Execution<'a, R> {
         self.tips = expect_within_supply(self.tips.checked_add(tip));
     }
 
-    /// Records which validators did not sign for the parent, according to the parent
-    /// certificate in the block. `voters` is the validator set that voted on the parent
-    /// and that the certificate is verified against. Must be called before anything else.
-    pub fn record_missed_blocks(
-        &mut self,
-        certificate: &Certificate,
-        voters: &ValidatorSet,
-    ) -> Result<(), StateError<R::Error>> {
-        missed_blocks::record_missed_blocks(&mut self.state, certificate, voters)
+    fn membership(&mut self) -> Option<MembershipExecutor<'_, R>> {
+        let BlockContext { height, time, .. } = self.context;
+        MembershipExecutor::new(&mut self.state, self.rules, height, time)
     }
 
-    /// Records an offence proven by evidence in the block. Returns `false` if it is
-    /// already recorded; a block must not prove the same offence again.
-    pub fn record_offence(&mut self, offence: Offence) -> Result<bool, StateError<R::Error>> {
-        let key = StateKey::Offence { offence };
-        if self.state.get(&key)?.is_some() {
-            return Ok(false);
+    /// Records which validators did not sign for the parent, according to the parent
+    /// certificate in the block. Must be called before anything else.
+    pub(crate) fn record_parent(
+        &mut self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), StateError<R::Error>> {
+        let voters = &self.rules.validators.last;
+        missed_blocks::record_missed_blocks(&mut self.state, certificate, voters)?;
+        let proposer = self.context.proposer;
+        match self.membership() {
+            Some(mut membership) => membership.begin_block(proposer, header, certificate),
+            None => Ok(()),
         }
-        let height = self.context.height;
-        self.state.put(key, &OffenceState { height });
-        Ok(true)
+    }
+
+    /// Records and punishes an offence, with the proposer's operator as the reporter. If the block must not
+    /// include the evidence, returns the reason as the inner error, and changes nothing.
+    pub(crate) fn record_evidence(
+        &mut self,
+        evidence: &Evidence,
+    ) -> Result<Result<(), InvalidEvidence>, StateError<R::Error>> {
+        let BlockContext {
+            height, proposer, ..
+        } = self.context;
+        let recorded = record_evidence(&mut self.state, self.rules, height, evidence)?;
+        if let Ok(power_share) = recorded
+            && let Some(mut membership) = self.membership()
+        {
+            let reporter = membership.validator(proposer)?.operator;
+            membership.punish_double_sign(evidence.offence(), power_share, reporter)?;
+        }
+        Ok(recorded.map(drop))
     }
 
     /// Discards the block and returns the receipt of its last transaction.
@@ -280,19 +322,29 @@ impl<'a, R: StateReader> Execution<'a, R> {
         self.receipts.pop()
     }
 
-    /// Finishes the block: pays the tips and sets the next base fee.
+    /// Finishes the block: pays the tips, applies the rules of the membership, and sets the next
+    /// base fee.
     pub fn finish(mut self) -> Result<ExecutionOutput, StateError<R::Error>> {
         let proposer = self.context.proposer;
-        if self.tips > Amount::ZERO {
+        let (tips, burned) = (self.tips, self.chain.burned);
+        if let Some(mut membership) = self.membership() {
+            membership.end_block(proposer, tips, burned)?;
+        } else if self.tips > Amount::ZERO {
             let mut account = self.state.account(proposer)?;
             account.balance = expect_within_supply(account.balance.checked_add(self.tips));
             self.state.put_account(proposer, &account);
         }
-        let before = self.chain;
-        self.chain.base_fee = next_base_fee(before.base_fee, self.used, self.parameters);
+        let config = &self.rules.config;
+        self.chain.base_fee = match config.free_transactions_per_block() {
+            // A fee that nobody pays could be raised for free, until no account can reserve it.
+            Some(_) => config.parameters.base_fee_min,
+            None => next_base_fee(self.chain.base_fee, self.used, &config.parameters),
+        };
         self.state.put(StateKey::Chain, &self.chain);
         Ok(ExecutionOutput {
-            write_bytes: byte_count(self.state.write_bytes() + self.receipt_bytes),
+            write_bytes: byte_count(
+                self.state.write_bytes() + self.receipts.iter().map(receipt_bytes).sum::<usize>(),
+            ),
             writes: self.state.into_writes(),
             receipts: self.receipts,
         })

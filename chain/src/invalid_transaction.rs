@@ -115,6 +115,12 @@ pub enum InvalidTransaction {
         /// Bytes that the block would write.
         needed: ByteCount,
     },
+    /// The block has the maximum number of transactions of this sender.
+    #[error("rate limit reached: an account may send {max} transactions per block")]
+    RateLimited {
+        /// The limit.
+        max: u64,
+    },
 }
 
 impl InvalidTransaction {
@@ -139,6 +145,7 @@ impl InvalidTransaction {
             Self::NoComputeLeft { .. } => "no_compute_left",
             Self::NoRoomLeft { .. } => "no_room_left",
             Self::TooManyWrites { .. } => "too_many_writes",
+            Self::RateLimited { .. } => "rate_limited",
         }
     }
 }

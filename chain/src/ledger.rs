@@ -11,13 +11,12 @@
 
 use std::sync::Arc;
 
-use pyralog_genesis::{Genesis, Parameters};
+use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
 use pyralog_primitives::block::{Block, receipts_root};
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody, TransactionError};
-use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::{CommitBatch, StateValue};
 use pyralog_primitives::{
     BlockId, ByteCount, GenesisHash, Height, SignedTransactionId, TransactionId,
@@ -29,7 +28,7 @@ use crate::execute::{
 };
 use crate::fees::Usage;
 use crate::fork_tree::{BlockOutcome, ForkCounts, ForkTree, LayeredState};
-use crate::invalid_block::{CheckError, InvalidBlock, InvalidEvidence};
+use crate::invalid_block::{CheckError, InvalidBlock};
 use crate::invalid_transaction::InvalidTransaction;
 use crate::overlay::{StateError, StateReader};
 use crate::proofs::ProvableState;
@@ -40,7 +39,6 @@ use crate::tip::Tip;
 /// Chain above the durable state.
 #[derive(Debug)]
 pub struct Ledger<R> {
-    pub(crate) rules: Rules,
     /// Reader of the durable state.
     durable: R,
     pub(crate) forks: ForkTree,
@@ -69,9 +67,8 @@ impl TransactionMetadata {
 impl<R: StateReader> Ledger<R> {
     /// Creates a ledger that continues after `tip`, the last durable block. `memory_max`
     /// limits the memory of the fork tree.
-    pub fn new(genesis: &Genesis, tip: Tip, durable: R, memory_max: ByteCount) -> Self {
+    pub fn new(tip: Tip, durable: R, memory_max: ByteCount) -> Self {
         Self {
-            rules: Rules::of(genesis),
             durable,
             forks: ForkTree::new(tip, memory_max),
             provable: None,
@@ -88,21 +85,21 @@ impl<R: StateReader> Ledger<R> {
 
     /// Returns the genesis hash, which identifies the network.
     pub fn genesis(&self) -> GenesisHash {
-        self.rules.genesis
+        self.rules().genesis
     }
 
     /// Returns the parameters in force.
     pub fn parameters(&self) -> &Parameters {
-        &self.rules.parameters
+        &self.rules().config.parameters
     }
 
     pub(crate) fn durable(&self) -> &R {
         &self.durable
     }
 
-    /// Returns the validator set.
-    pub fn validators(&self) -> &ValidatorSet {
-        &self.rules.validators
+    /// Returns the parameters and validators after the last final block.
+    pub fn rules(&self) -> &Rules {
+        &self.forks.last_final().rules
     }
 
     /// Returns a block that is not final.
@@ -135,7 +132,7 @@ impl<R: StateReader> Ledger<R> {
         Ok(self.known_tip(id))
     }
 
-    fn known_tip(&self, id: &BlockId) -> &Tip {
+    pub(crate) fn known_tip(&self, id: &BlockId) -> &Tip {
         let tip = self.forks.tip(id);
         tip.expect("its outcome was worked out just before")
     }
@@ -153,8 +150,8 @@ impl<R: StateReader> Ledger<R> {
             .insert(id, block, ByteCount::new(bytes), outcome)?)
     }
 
-    fn check_bytes(&self, facts: &[TransactionMetadata]) -> Result<(), InvalidBlock> {
-        let mut left = Usage::block_capacity(&self.rules.parameters).bytes;
+    fn check_bytes(rules: &Rules, facts: &[TransactionMetadata]) -> Result<(), InvalidBlock> {
+        let mut left = Usage::block_capacity(&rules.config.parameters).bytes;
         for (index, facts) in facts.iter().enumerate() {
             let rest = left.get().checked_sub(facts.bytes.get());
             let bytes = facts.bytes;
@@ -177,7 +174,7 @@ impl<R: StateReader> Ledger<R> {
             if is_checked(&facts.signed_id) {
                 continue;
             }
-            let form = transaction.check_fields(self.rules.genesis);
+            let form = transaction.check_fields(self.genesis());
             form.map_err(|error| invalid_transaction(index, error))?;
             let body = &transaction.body;
             let message = body.sign_bytes();
@@ -215,10 +212,8 @@ impl<R: StateReader> Ledger<R> {
         let certificate = block.parent_certificate.as_ref();
         let mut execution = self.start_execution(&header.parent, certificate, context)?;
         for (index, evidence) in block.evidence.iter().enumerate() {
-            if !execution.record_offence(evidence.offence())? {
-                let reason = InvalidEvidence::Repeated;
-                return Err(InvalidBlock::Evidence { index, reason }.into());
-            }
+            let recorded = execution.record_evidence(evidence)?;
+            recorded.map_err(|reason| InvalidBlock::Evidence { index, reason })?;
         }
         for (index, (transaction, facts)) in block.transactions.iter().zip(facts).enumerate() {
             let applied = execution.apply(to_executable(transaction, facts));
@@ -232,7 +227,6 @@ impl<R: StateReader> Ledger<R> {
     }
 
     fn check_certificate(
-        &self,
         tip: &Tip,
         certificate: &Certificate,
     ) -> Result<(), FinalizeError<R::Error>> {
@@ -244,12 +238,7 @@ impl<R: StateReader> Ledger<R> {
                 height,
             });
         }
-        let Rules {
-            genesis,
-            validators,
-            ..
-        } = &self.rules;
-        Ok(certificate.verify(*genesis, validators)?)
+        Ok(certificate.verify(tip.rules.genesis, &tip.rules.validators.last)?)
     }
 
     /// Starts the execution of a block on the state after its parent, and records the
@@ -261,16 +250,18 @@ impl<R: StateReader> Ledger<R> {
         context: BlockContext,
     ) -> Result<Execution<'_, LayeredState<'_, R>>, StateError<R::Error>> {
         let state = self.forks.state(parent, &self.durable);
-        let mut execution = Execution::new(state, &self.rules.parameters, context)?;
-        if let Some(certificate) = certificate {
-            execution.record_missed_blocks(certificate, &self.rules.validators)?;
+        let parent = self.known_tip(parent);
+        let mut execution = Execution::new(state, &parent.rules, context)?;
+        if let Some((header, certificate)) = parent.header.as_ref().zip(certificate) {
+            execution.record_parent(header, certificate)?;
         }
         Ok(execution)
     }
 
     pub(crate) fn compute_outcome(&self, block: &Block, effects: ExecutionOutput) -> BlockOutcome {
         let header = &block.header;
-        let mut tree = self.known_tip(&header.parent).tree.clone();
+        let parent = self.known_tip(&header.parent);
+        let mut tree = parent.tree.clone();
         tree.update(&effects.writes.tree_changes());
         let tip = Tip {
             block: header.id(),
@@ -278,6 +269,8 @@ impl<R: StateReader> Ledger<R> {
             time: header.time,
             receipts_root: receipts_root(&effects.receipts),
             tree,
+            header: Some(header.clone()),
+            rules: parent.rules.after(&effects.writes),
         };
         BlockOutcome { tip, effects }
     }
@@ -346,10 +339,10 @@ impl<R: StateReader> Application for Ledger<R> {
         let parent = block.header.parent;
         self.recompute_outcomes(&parent)?;
         let tip = self.known_tip(&parent);
-        self.rules.check_header(&block.header, tip)?;
-        self.rules.check_proofs(&block)?;
+        tip.rules.check_header(&block.header, tip)?;
+        tip.rules.check_parent_certificate(&block)?;
         // Checked before the signatures, because it is cheaper.
-        self.check_bytes(&facts)?;
+        Self::check_bytes(&tip.rules, &facts)?;
         self.check_transactions(&block, &facts, is_checked)?;
         let outcome = self.execute(&block, &facts)?;
         self.insert_block(id, block, &facts, outcome)?;
@@ -362,7 +355,7 @@ impl<R: StateReader> Application for Ledger<R> {
         certificate: Certificate,
     ) -> Result<CommitBatch, FinalizeError<R::Error>> {
         self.recompute_outcomes(id)?;
-        self.check_certificate(self.known_tip(id), &certificate)?;
+        Self::check_certificate(self.known_tip(id), &certificate)?;
         let before = self.forks.last_final().clone();
         let settled = self.forks.finalize(id);
         let settled = settled.ok_or(FinalizeError::NotNext {

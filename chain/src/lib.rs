@@ -5,16 +5,20 @@
 //! write sets and receipts are outputs.
 
 mod action;
+mod action_error;
 mod application;
 mod body;
 mod compute;
+mod config;
 mod events;
+mod evidence;
 mod execute;
 pub mod fees;
 mod fork_tree;
 mod invalid_block;
 mod invalid_transaction;
 mod ledger;
+pub mod membership;
 pub mod mempool;
 mod missed_blocks;
 mod overlay;
@@ -24,18 +28,21 @@ mod rules;
 mod tip;
 mod write_size;
 
-pub use action::ActionError;
+pub use action_error::ActionError;
 pub use application::{Application, IsChecked};
 pub use body::FullBlock;
 pub use compute::{TRANSACTION_COMPUTE, action_compute, transaction_compute};
+pub use config::{ChainConfig, ValidatorSets};
 pub use execute::{BlockContext, ExecutableTransaction, ExecuteError, Execution, ExecutionOutput};
 pub use fork_tree::{ForkCounts, ForkTreeFull, LayeredState, NOT_DURABLE_COUNT_MAX, memory_min};
 pub use invalid_block::{CheckError, InvalidBlock, InvalidEvidence};
 pub use invalid_transaction::InvalidTransaction;
 pub use ledger::{FinalizeError, Ledger};
 pub use overlay::{StateError, StateReader};
-pub use proofs::{ProvableState, ProveError, prove_event, prove_receipt, prove_transaction};
+pub use proofs::{
+    ProvableState, ProveError, prove_event, prove_receipt, prove_transaction, prove_validators,
+};
 pub use proposal::{Proposal, SimulateError, Simulation, Simulator};
-pub use rules::BlockDraft;
+pub use rules::{BlockDraft, Rules};
 pub use tip::{Tip, genesis_state};
 pub use write_size::BLOCK_WRITE_BYTES_MAX;

@@ -89,6 +89,16 @@ impl<R: StateReader> Overlay<R> {
         value.map(Some).map_err(damaged)
     }
 
+    /// Reads and decodes a value that must exist.
+    pub(crate) fn require<T: Canonical>(&self, key: StateKey) -> Result<T, StateError<R::Error>> {
+        self.read(&key)?.ok_or(StateError::Corrupt { key })
+    }
+
+    /// Reports whether the overlay has changed a key.
+    pub(crate) fn is_written(&self, key: &StateKey) -> bool {
+        self.writes.get(key).is_some()
+    }
+
     pub(crate) fn account(&self, address: Address) -> Result<AccountState, StateError<R::Error>> {
         let account = self.read(&StateKey::Account { address })?;
         Ok(account.unwrap_or_default())

@@ -15,9 +15,11 @@ use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::state::{JournalState, StateKey};
 use pyralog_primitives::state_proof::StateProof;
 use pyralog_primitives::transaction::Transaction;
+use pyralog_primitives::validator_set_proof::{ValidatorSetProof, ValidatorSetTransition};
 use pyralog_primitives::{Hash, Height, LeafIndex};
 use pyralog_tree::StateTree;
 
+use crate::config::ValidatorSets;
 use crate::overlay::StateReader;
 
 /// Latest state that a final header commits to.
@@ -129,6 +131,46 @@ impl ProvableState {
     }
 }
 
+/// Proves the validators of a final header from those of genesis. Returns `None` if they are the same.
+/// `state` reads the state after the header's block, or a later one.
+pub fn prove_validators<R: StateReader>(
+    header: &Header,
+    certificate: &Certificate,
+    state: &R,
+) -> Result<Option<ValidatorSetProof>, ProveError<R::Error>> {
+    fn read<T: Canonical, R: StateReader>(
+        state: &R,
+        key: &StateKey,
+    ) -> Result<Option<T>, ProveError<R::Error>> {
+        let value = state.get(key).map_err(ProveError::Read)?;
+        value
+            .map(|value| T::decode(&value).map_err(|_| ProveError::Corrupt))
+            .transpose()
+    }
+    let first =
+        read::<ValidatorSetTransition, R>(state, &StateKey::ValidatorSetTransition { index: 0 })?;
+    if first.is_none_or(|first| first.validators.root() == header.validators_root) {
+        return Ok(None);
+    }
+    let history = |index| {
+        read::<ValidatorSetTransition, R>(state, &StateKey::ValidatorSetTransition { index })?
+            .ok_or(ProveError::Corrupt)
+    };
+    let sets = read::<ValidatorSets, R>(state, &StateKey::ValidatorSets)?;
+    // Bisects for the number of transitions below the header.
+    let (mut below, mut above) = (0, sets.ok_or(ProveError::Corrupt)?.transition_count);
+    while below < above {
+        let middle = below.midpoint(above);
+        if history(middle)?.header.height < header.height {
+            below = middle + 1;
+        } else {
+            above = middle;
+        }
+    }
+    let proof = ValidatorSetProof::build(certificate, below, history)?;
+    proof.map(Some).ok_or(ProveError::TooManyTransitions)
+}
+
 /// Reason why a proof cannot be built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProveError<E> {
@@ -156,8 +198,13 @@ pub enum ProveError<E> {
         /// Height whose values are needed.
         height: Height,
     },
+    /// The validators have changed too much since genesis.
+    #[error(
+        "the validators have changed too often since genesis: a proof would exceed its maximum size"
+    )]
+    TooManyTransitions,
     /// A stored value cannot be decoded: the database is corrupt.
-    #[error("the database is corrupt: a journal row is missing or malformed")]
+    #[error("the database is corrupt: a row of the proof is missing or malformed")]
     Corrupt,
     /// The state cannot be read.
     #[error("cannot read the state: {0}")]

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use pyralog_genesis::Parameters;
 use pyralog_primitives::block::{
     BLOCK_EVIDENCE_COUNT_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, evidence_root, tx_root,
 };
@@ -11,7 +10,7 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{
-    Amount, BlockId, ByteCount, GenesisHash, Height, Signature, TimestampMs, TransactionId,
+    Amount, BlockId, ByteCount, Height, Signature, TimestampMs, TransactionId,
 };
 
 use crate::compute::TRANSACTION_COMPUTE;
@@ -20,8 +19,9 @@ use crate::invalid_block::{CheckError, InvalidBlock};
 use crate::invalid_transaction::InvalidTransaction;
 use crate::ledger::{Ledger, TransactionMetadata, to_executable};
 use crate::overlay::StateReader;
-use crate::rules::{BlockDraft, BodyRoots, earliest_time, height_after, next_height, time_after};
-use crate::tip::Tip;
+use crate::rules::{
+    BlockDraft, BodyRoots, Rules, earliest_time, height_after, next_height, time_after,
+};
 
 /// Minimum size of a transaction: its keys, numbers and signature alone are longer.
 const TRANSACTION_BYTES_MIN: ByteCount = ByteCount::new(180);
@@ -65,7 +65,8 @@ impl<R: StateReader> Ledger<R> {
         transactions: &mut dyn Iterator<Item = Transaction>,
     ) -> Result<Proposal, CheckError<R::Error>> {
         let context = self.context_after(parent, &draft)?;
-        let candidates = self.valid_evidence(&draft.evidence, context);
+        let mut candidates = draft.evidence.clone();
+        candidates.sort_by_cached_key(Canonical::encode);
         // The certificate is verified later: if it is invalid, the whole block is
         // discarded.
         let certificate = draft.parent_certificate.as_ref();
@@ -73,7 +74,7 @@ impl<R: StateReader> Ledger<R> {
         let mut evidence = Vec::new();
         for candidate in candidates {
             if evidence.len() < BLOCK_EVIDENCE_COUNT_MAX
-                && execution.record_offence(candidate.offence())?
+                && execution.record_evidence(&candidate)?.is_ok()
             {
                 evidence.push(candidate);
             }
@@ -121,10 +122,10 @@ impl<R: StateReader> Ledger<R> {
         block: &Block,
         facts: &[TransactionMetadata],
     ) -> Result<(), InvalidBlock> {
-        let parent = self.forks.tip(parent).expect("its outcome was worked out");
-        self.rules.check_header(&block.header, parent)?;
+        let parent = self.known_tip(parent);
+        parent.rules.check_header(&block.header, parent)?;
         block.check_body_with_ids(facts.iter().map(|facts| facts.signed_id))?;
-        self.rules.check_proofs(block)
+        parent.rules.check_parent_certificate(block)
     }
 
     fn context_after(
@@ -140,18 +141,6 @@ impl<R: StateReader> Ledger<R> {
         })
     }
 
-    /// Returns the valid evidence, sorted in block order and without duplicates.
-    fn valid_evidence(&self, evidence: &[Evidence], context: BlockContext) -> Vec<Evidence> {
-        let counts = |evidence: &&Evidence| {
-            let checked = self.rules.check_evidence(evidence, context.height);
-            checked.is_ok()
-        };
-        let mut counting: Vec<Evidence> = evidence.iter().filter(counts).copied().collect();
-        counting.sort_by_cached_key(Canonical::encode);
-        counting.dedup();
-        counting
-    }
-
     fn assemble(
         &self,
         parent: &BlockId,
@@ -163,8 +152,8 @@ impl<R: StateReader> Ledger<R> {
             transactions: tx_root(facts.iter().map(|facts| facts.signed_id)),
             evidence: evidence_root(&evidence),
         };
-        let parent = self.forks.tip(parent).expect("its outcome was worked out");
-        let header = self.rules.build_header(parent, &draft, roots);
+        let parent = self.known_tip(parent);
+        let header = parent.rules.build_header(parent, &draft, roots);
         Block {
             header,
             transactions: List::new(transactions).expect("no more were taken"),
@@ -178,24 +167,21 @@ impl<R: StateReader> Ledger<R> {
         parent: &BlockId,
         body: &TransactionBody,
     ) -> Result<Simulation, SimulateError<R::Error>> {
-        let Tip { height, time, .. } = *self.tip(parent)?;
+        let tip = self.tip(parent)?;
         let trial = Simulator {
-            genesis: self.rules.genesis,
-            parameters: self.rules.parameters,
-            height,
-            time,
+            rules: tip.rules.clone(),
+            height: tip.height,
+            time: tip.time,
         };
         trial.simulate(self.forks.state(parent, self.durable()), body)
     }
 }
 
 /// Simulates transactions on the state after a block, without a ledger.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Simulator {
-    /// Genesis hash of the network.
-    pub genesis: GenesisHash,
-    /// The parameters in force.
-    pub parameters: Parameters,
+    /// Parameters and validators after the block.
+    pub rules: Rules,
     /// Height of the block.
     pub height: Height,
     /// Timestamp of the block.
@@ -215,7 +201,7 @@ impl Simulator {
             time: time_after(self.time),
             proposer: body.sender.address(),
         };
-        let execution = Execution::new(state, &self.parameters, context);
+        let execution = Execution::new(state, &self.rules, context);
         let mut execution = execution.map_err(CheckError::State)?;
         let base_fee = execution.base_fee();
         let signed = Transaction {
@@ -223,7 +209,7 @@ impl Simulator {
             signature: Signature::new([0; Signature::BYTES]),
         };
         signed
-            .check_fields(self.genesis)
+            .check_fields(self.rules.genesis)
             .map_err(InvalidTransaction::from)?;
         let candidate = ExecutableTransaction {
             body,

@@ -1,31 +1,68 @@
-//! Validation rules of headers and evidence.
+//! Validation rules of headers.
 
-use pyralog_genesis::{Genesis, Parameters};
+use std::sync::Arc;
+
+use pyralog_genesis::Genesis;
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::Version;
+use pyralog_primitives::codec::{Canonical, Version};
 use pyralog_primitives::merkle::MerkleRoot;
-use pyralog_primitives::validators::ValidatorSet;
+use pyralog_primitives::state::StateKey;
 use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Address, CertificateHash, GenesisHash, Height, TimestampMs};
 
-use crate::invalid_block::{InvalidBlock, InvalidEvidence};
+use crate::config::{ChainConfig, ValidatorSets};
+use crate::invalid_block::InvalidBlock;
+use crate::overlay::{Overlay, StateError, StateReader};
 use crate::tip::Tip;
 
-/// Data common to all blocks of a network.
+/// Network, parameters and validators that apply to the child of a block.
 #[derive(Clone, Debug)]
-pub(crate) struct Rules {
-    pub(crate) genesis: GenesisHash,
-    pub(crate) parameters: Parameters,
-    pub(crate) validators: ValidatorSet,
+pub struct Rules {
+    /// Genesis hash of the network.
+    pub genesis: GenesisHash,
+    /// Parameters and upgrades.
+    pub config: Arc<ChainConfig>,
+    /// Validator sets.
+    pub validators: Arc<ValidatorSets>,
 }
 
 impl Rules {
-    pub(crate) fn of(genesis: &Genesis) -> Self {
+    /// Returns the rules of the first block.
+    pub fn of(genesis: &Genesis) -> Self {
         Self {
             genesis: genesis.hash(),
-            parameters: *genesis.parameters(),
-            validators: genesis.validator_set(),
+            config: Arc::new(ChainConfig::of(genesis)),
+            validators: Arc::new(ValidatorSets::of(genesis)),
+        }
+    }
+
+    /// Reads the rules from the state after a block.
+    pub fn load<R: StateReader>(genesis: &Genesis, state: R) -> Result<Self, StateError<R::Error>> {
+        if genesis.membership().is_none() {
+            return Ok(Self::of(genesis));
+        }
+        let state = Overlay::new(state);
+        Ok(Self {
+            genesis: genesis.hash(),
+            config: Arc::new(state.require(StateKey::Config)?),
+            validators: Arc::new(state.require(StateKey::ValidatorSets)?),
+        })
+    }
+
+    /// Returns the rules after a block that was executed under these.
+    pub(crate) fn after(&self, writes: &WriteSet) -> Self {
+        fn updated<T: Canonical>(before: &Arc<T>, key: &StateKey, writes: &WriteSet) -> Arc<T> {
+            match writes.get(key).flatten() {
+                Some(value) => Arc::new(T::decode(value).expect("execution has just encoded it")),
+                None => Arc::clone(before),
+            }
+        }
+        Self {
+            genesis: self.genesis,
+            config: updated(&self.config, &StateKey::Config, writes),
+            validators: updated(&self.validators, &StateKey::ValidatorSets, writes),
         }
     }
 
@@ -44,7 +81,7 @@ impl Rules {
             return Err(InvalidBlock::TooEarly { min, found });
         }
         let proposer = header.proposer;
-        if self.validators.find(&proposer).is_none() {
+        if self.validators.current.find(&proposer).is_none() {
             return Err(InvalidBlock::UnknownProposer { proposer });
         }
         self.check_commitments(header, parent)
@@ -59,60 +96,32 @@ impl Rules {
             header.receipts_root,
             |expected, found| InvalidBlock::ReceiptsRoot { expected, found },
         )?;
-        let validators = self.validators.root();
-        for found in [header.validators_root, header.next_validators_root] {
-            check_equal(validators, found, |expected, found| {
+        for (set, found) in [
+            (&self.validators.current, header.validators_root),
+            (&self.validators.next, header.next_validators_root),
+        ] {
+            check_equal(set.root(), found, |expected, found| {
                 InvalidBlock::ValidatorsRoot { expected, found }
             })?;
         }
         check_equal(
-            self.parameters.hash(),
+            self.config.parameters.hash(),
             header.parameters,
             |expected, found| InvalidBlock::Parameters { expected, found },
         )
     }
 
-    /// Verifies the parent certificate and the evidence. Execution detects an offence
-    /// that is proven twice.
-    pub(crate) fn check_proofs(&self, block: &Block) -> Result<(), InvalidBlock> {
+    /// Verifies the parent certificate.
+    pub(crate) fn check_parent_certificate(&self, block: &Block) -> Result<(), InvalidBlock> {
         if let Some(certificate) = &block.parent_certificate {
-            certificate.verify(self.genesis, &self.validators)?;
-        }
-        for (index, evidence) in block.evidence.iter().enumerate() {
-            let checked = self.check_evidence(evidence, block.header.height);
-            checked.map_err(|reason| InvalidBlock::Evidence { index, reason })?;
+            certificate.verify(self.genesis, &self.validators.last)?;
         }
         Ok(())
-    }
-
-    /// Checks that a block of this height may include the evidence.
-    pub(crate) fn check_evidence(
-        &self,
-        evidence: &Evidence,
-        block: Height,
-    ) -> Result<(), InvalidEvidence> {
-        let offence = evidence.offence();
-        let age = self.parameters.evidence_age_blocks_max;
-        let oldest = Height::new(block.get().saturating_sub(age.get()));
-        let height = offence.height;
-        if height >= block || height < oldest {
-            return Err(InvalidEvidence::Age {
-                height,
-                block,
-                oldest,
-            });
-        }
-        let accused = offence.validator;
-        let index = self.validators.find(&accused);
-        let validator = index.and_then(|index| self.validators.get(index));
-        let validator = validator.ok_or(InvalidEvidence::UnknownValidator { accused })?;
-        Ok(evidence.verify(self.genesis, &validator.key)?)
     }
 
     /// Builds the header of a block with this body on `parent`.
     pub(crate) fn build_header(&self, parent: &Tip, draft: &BlockDraft, body: BodyRoots) -> Header {
         let certificate = draft.parent_certificate.as_ref();
-        let validators = self.validators.root();
         Header {
             version: Version::V1,
             genesis: self.genesis,
@@ -125,9 +134,9 @@ impl Rules {
             parent_certificate: certificate.map_or(CertificateHash::ZERO, Certificate::hash),
             state_root: parent.tree.root(),
             receipts_root: parent.receipts_root,
-            validators_root: validators,
-            next_validators_root: validators,
-            parameters: self.parameters.hash(),
+            validators_root: self.validators.current.root(),
+            next_validators_root: self.validators.next.root(),
+            parameters: self.config.parameters.hash(),
             seal: Seal::Empty,
         }
     }

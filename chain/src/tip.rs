@@ -1,12 +1,15 @@
 //! Chain tip and genesis state.
 
 use pyralog_genesis::Genesis;
-use pyralog_primitives::block::receipts_root;
+use pyralog_primitives::block::{Header, receipts_root};
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Amount, BlockId, Height, Nonce, TimestampMs};
 use pyralog_tree::StateTree;
+
+use crate::membership;
+use crate::rules::Rules;
 
 /// Block with the state after it: the data that its child is validated against.
 #[derive(Clone, Debug)]
@@ -21,6 +24,10 @@ pub struct Tip {
     pub receipts_root: MerkleRoot,
     /// State tree after the block.
     pub tree: StateTree,
+    /// Header of the block; `None` for genesis.
+    pub header: Option<Header>,
+    /// Parameters and validators after the block.
+    pub rules: Rules,
 }
 
 impl Tip {
@@ -32,6 +39,8 @@ impl Tip {
             time: genesis.time(),
             receipts_root: receipts_root(&[]),
             tree,
+            header: None,
+            rules: Rules::of(genesis),
         }
     }
 }
@@ -53,5 +62,6 @@ pub fn genesis_state(genesis: &Genesis) -> WriteSet {
         burned: Amount::ZERO,
     };
     state.put(StateKey::Chain, &chain);
+    membership::write_genesis_state(genesis, &mut state);
     state
 }

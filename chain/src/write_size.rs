@@ -16,10 +16,16 @@ use pyralog_primitives::receipt::{Attribute, Event, Outcome, Receipt};
 use pyralog_primitives::state::{
     AccountState, ChainState, JournalState, MissedBlocksState, OffenceState, StateKey,
 };
+use pyralog_primitives::state_proof::STATE_VALUE_BYTES_MAX;
 use pyralog_primitives::transaction::TRANSACTION_BYTES_MAX;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{ByteCount, Hash};
+
+use crate::membership::{
+    CANDIDATE_COUNT_MAX, DelegatorState, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,
+    VOTING_COUNT_MAX, ValidatorState,
+};
 
 /// Maximum bytes that a block may write, up to its last transaction. Too low: full blocks
 /// of a network with default parameters, which write about 50 MB, do not fit. Too high:
@@ -31,6 +37,10 @@ const BLOCK_WRITE_MAX: usize = 64 * 1024 * 1024;
 /// the chain state.
 pub(crate) const BLOCK_END_BYTES: usize =
     2 * CHANGE_OVERHEAD + AccountState::ENCODED_BYTES_MAX + ChainState::ENCODED_BYTES_MAX;
+
+/// Part of the limit that a network with a membership reserves for the end of a block: unbonding,
+/// proposals, rewards and the election.
+pub(crate) const MEMBERSHIP_END_BYTES: usize = 12 * 1024 * 1024;
 
 /// Overhead of a changed key, besides its name and value: the copied pages of the state
 /// tree, and an entry of the write set.
@@ -77,5 +87,19 @@ const _: () = {
     let append = CHANGE_OVERHEAD + NAME_BYTES_MAX + journal + level_count * node + EVENT_BYTES;
     let sender = CHANGE_OVERHEAD + AccountState::ENCODED_BYTES_MAX + RECEIPT_OVERHEAD;
     let transaction = sender + ACTION_COUNT_MAX * append + TRANSACTION_BYTES_MAX;
-    assert!(missed_blocks + evidence + transaction <= BLOCK_WRITE_MAX);
+    assert!(missed_blocks + evidence + transaction <= BLOCK_WRITE_MAX / 2);
+};
+
+// The reserve covers the end of a block. Its beginning, which jails and slashes, writes less.
+const _: () = {
+    // No account, tally or proposal is larger than a validator.
+    let record = CHANGE_OVERHEAD + ValidatorState::ENCODED_BYTES_MAX;
+    let unbonding = (4 + VOTING_COUNT_MAX) * record + DelegatorState::ENCODED_BYTES_MAX;
+    let rewards_and_election = (VALIDATOR_COUNT_MAX + CANDIDATE_COUNT_MAX) * record;
+    let proposals_and_lists = 16 * (CHANGE_OVERHEAD + STATE_VALUE_BYTES_MAX);
+    let end = (UNBONDINGS_PER_BLOCK_MAX + SLASHED_PER_BLOCK_MAX) * unbonding
+        + rewards_and_election
+        + proposals_and_lists;
+    assert!(end <= MEMBERSHIP_END_BYTES);
+    assert!(2 * MEMBERSHIP_END_BYTES <= BLOCK_WRITE_MAX / 2);
 };

@@ -7,12 +7,14 @@
 use std::fmt;
 use std::str::FromStr;
 
+use pyralog_genesis::ChainId;
 use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
 use pyralog_primitives::{Address, AddressError, SecretKey};
 
 use crate::error::CliError;
 use crate::key_name::{KeyName, KeyNameError};
 use crate::keyring::Keyring;
+use crate::sending::SendError;
 
 /// Public key pair of a development network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +57,17 @@ impl AccountRef {
         match self {
             Self::Development(key) => Some(*key),
             Self::Address(_) | Self::Name(_) => None,
+        }
+    }
+
+    /// Rejects a development key on a chain that is not for development.
+    pub(crate) fn check_chain(&self, chain_id: &ChainId) -> Result<(), SendError> {
+        match self.development().filter(|_| !chain_id.is_development()) {
+            Some(key) => Err(SendError::DevelopmentKey {
+                key: key.to_string(),
+                chain_id: chain_id.to_string(),
+            }),
+            None => Ok(()),
         }
     }
 

@@ -7,14 +7,16 @@ use std::path::PathBuf;
 use hyper::Uri;
 use pyralog_api::Cursor;
 use pyralog_console::ConsoleError;
-use pyralog_genesis::{GenesisError, Problem};
+use pyralog_genesis::{GenesisError, ParameterError, Problem};
 use pyralog_guard::{ImportError, InterchangeError};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
+use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::DecodeError;
 use pyralog_primitives::{Address, BadSignature, GenesisHash, Hash, Height, WeakKey};
 use pyralog_timestamp::CertificateFileError;
 use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
+use crate::commands::evidence::EvidenceFileError;
 use crate::commands::monitor::MonitorError;
 use crate::endpoint::{NodeUrlError, UrlSource};
 use crate::node::NodeError;
@@ -261,6 +263,24 @@ pub(crate) enum CliError {
     },
     #[error("the node returned invalid data for {what}: {problem}; do not trust it")]
     InvalidResponse { what: String, problem: DecodeError },
+    #[error("the validators of this network are fixed: its genesis has no [membership] section")]
+    NoMembership,
+    #[error("cannot set {name}: {problem}; `pyralog gov parameters` lists the parameters")]
+    Parameter {
+        name: Name,
+        problem: Box<ParameterError>,
+    },
+    #[error("{file} is not a file from `{writer}`: {problem}")]
+    InvalidJsonFile {
+        file: String,
+        writer: &'static str,
+        problem: String,
+    },
+    #[error("invalid evidence in {file}: {problem}")]
+    InvalidEvidence {
+        file: String,
+        problem: EvidenceFileError,
+    },
     #[error("{what} not found at height {height}")]
     NotFound { what: String, height: Height },
     #[error(

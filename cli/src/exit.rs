@@ -10,6 +10,7 @@ use crate::endpoint::UrlSource;
 use crate::error::CliError;
 
 impl CommandError for CliError {
+    #[expect(clippy::too_many_lines, reason = "a table of all errors")]
     fn exit_code(&self) -> Exit {
         match self {
             Self::NoHome
@@ -83,6 +84,10 @@ impl CommandError for CliError {
             | Self::InvalidSignature(_)
             | Self::GenesisMismatch { .. }
             | Self::NotFound { .. }
+            | Self::NoMembership
+            | Self::Parameter { .. }
+            | Self::InvalidJsonFile { .. }
+            | Self::InvalidEvidence { .. }
             | Self::InvalidResponse { .. }
             | Self::ProofMismatch
             | Self::OtherDocument { .. }

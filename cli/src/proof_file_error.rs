@@ -10,8 +10,8 @@ use serde::Serialize;
 /// Magic bytes of a proof file, followed by two bytes of version.
 const MAGIC: &[u8] = b"PYRPRF";
 
-/// Supported version.
-const VERSION: u16 = 1;
+/// Latest supported version.
+const VERSION: u16 = 2;
 
 /// Error of verifying a proof file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +22,7 @@ pub(crate) enum ProofFileError {
     )]
     NotAProofFile { file: String },
     #[error(
-        "unsupported version {found} of the proof file {file}: this program supports version \
+        "unsupported version {found} of the proof file {file}: this program supports versions up to \
          {VERSION}; update it"
     )]
     UnsupportedVersion { file: String, found: u16 },
@@ -112,7 +112,9 @@ impl ProofFileError {
             .first_chunk()
             .map(|version| u16::from_le_bytes(*version))
         {
-            Some(found) if found != VERSION => Self::UnsupportedVersion { file, found },
+            Some(found) if !(1..=VERSION).contains(&found) => {
+                Self::UnsupportedVersion { file, found }
+            }
             _ => Self::Corrupt { file, problem },
         }
     }
@@ -127,7 +129,8 @@ impl ProofFileError {
             | ChainProofError::EventOfFailure
             | ChainProofError::NotAJournal => Step::Claim,
             ChainProofError::BlockMismatch { .. } => Step::Block,
-            ChainProofError::ValidatorSetMismatch { .. } => Step::Validators,
+            ChainProofError::ValidatorSetMismatch { .. }
+            | ChainProofError::ValidatorSetProof(_) => Step::Validators,
             ChainProofError::Certificate(_) => Step::Signatures,
         };
         Self::Invalid {

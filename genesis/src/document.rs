@@ -4,11 +4,12 @@
 
 use std::fmt::Write;
 
-use pyralog_primitives::{Address, Amount, PublicKey, Signature, TimestampMs};
+use pyralog_primitives::{Address, Amount, BasisPoints, PublicKey, Signature, TimestampMs};
 
 use crate::consensus::ConsensusKind;
 use crate::encoding::FORMAT;
 use crate::limits::{Limit, PARAMETER_LIMITS};
+use crate::membership::MembershipKind;
 use crate::names::{ChainId, ValidatorName};
 use crate::time::format_time;
 
@@ -21,6 +22,8 @@ pub struct NewDocument {
     pub time: TimestampMs,
     /// Consensus kind.
     pub consensus: ConsensusKind,
+    /// Kind of membership; `None` if the validators are fixed.
+    pub membership: Option<MembershipKind>,
 }
 
 /// Returns the text of a new document, with every default as a comment. It has no
@@ -30,6 +33,7 @@ pub fn new_document(new: &NewDocument) -> String {
         chain_id,
         time,
         consensus,
+        membership,
     } = new;
     let time = format_time(*time);
     let mut text = format!(
@@ -49,6 +53,17 @@ kind = \"{consensus}\"
     write_limits(&mut text, consensus.limits());
     text.push_str("\n[parameters]\n");
     write_limits(&mut text, &PARAMETER_LIMITS);
+    if let Some(kind) = membership {
+        text.extend(["\n[membership]\nkind = \"", kind.as_str(), "\"\n"]);
+        write_limits(&mut text, kind.limits());
+        text.push_str(
+            "
+[bounds]
+# Narrower limits for changes by governance: the minimum and the maximum, as in
+#   voting_period = [\"1d\", \"14d\"]
+",
+        );
+    }
     text.push_str(
         "
 [network]
@@ -81,6 +96,14 @@ fn write_limits(text: &mut String, limits: &[Limit]) {
 /// Returns the entry of an account.
 pub fn account_entry(address: &Address, balance: Amount) -> String {
     format!("\n[[accounts]]\naddress = \"{address}\"\nbalance = \"{balance}\"\n")
+}
+
+/// Returns the lines that a membership adds to the entry of a validator.
+pub fn operator_lines(operator: Option<Address>, commission: BasisPoints) -> String {
+    let operator = operator.map(|operator| format!("operator = \"{operator}\"\n"));
+    let commission =
+        (commission > BasisPoints::ZERO).then(|| format!("commission = \"{commission}\"\n"));
+    operator.into_iter().chain(commission).collect()
 }
 
 /// Returns the entry of a validator.

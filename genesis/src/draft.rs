@@ -3,11 +3,13 @@
 //! A part that could not be read is `None`: its error is already reported, and rules that
 //! need it are skipped, so that each error is reported once.
 
-use pyralog_primitives::{Address, Amount, PublicKey, Signature, TimestampMs};
+use pyralog_primitives::codec::List;
+use pyralog_primitives::{Address, Amount, BasisPoints, PublicKey, Signature, TimestampMs};
 
 use crate::consensus::{Consensus, ConsensusKind};
 use crate::genesis::{Account, Genesis, GenesisParts, GenesisValidator};
 use crate::limits::PARAMETER_LIMITS;
+use crate::membership::{Membership, MembershipKind, MembershipParameters, ParameterRange};
 use crate::names::{ChainId, ValidatorName};
 use crate::parameters::Parameters;
 use crate::peer::PeerAddress;
@@ -20,6 +22,8 @@ pub(crate) struct GenesisDraft {
     pub(crate) time: Option<TimestampMs>,
     pub(crate) consensus: Option<ConsensusDraft>,
     pub(crate) parameters: [Option<u128>; PARAMETER_LIMITS.len()],
+    /// `None` also if the validators are fixed.
+    pub(crate) membership: Option<MembershipDraft>,
     pub(crate) accounts: Vec<AccountDraft>,
     pub(crate) validators: Vec<ValidatorDraft>,
     pub(crate) bootstrap: Vec<Option<PeerAddress>>,
@@ -29,6 +33,13 @@ pub(crate) struct ConsensusDraft {
     pub(crate) kind: ConsensusKind,
     /// Values in the order of the kind's limits.
     pub(crate) numbers: Vec<Option<u128>>,
+}
+
+pub(crate) struct MembershipDraft {
+    pub(crate) kind: MembershipKind,
+    /// Values in the order of the kind's limits.
+    pub(crate) numbers: Vec<Option<u128>>,
+    pub(crate) bounds: Vec<ParameterRange>,
 }
 
 #[derive(Default)]
@@ -43,6 +54,8 @@ pub(crate) struct ValidatorDraft {
     pub(crate) public_key: Option<PublicKey>,
     pub(crate) stake: Option<Amount>,
     pub(crate) possession: Option<Signature>,
+    pub(crate) operator: Option<Address>,
+    pub(crate) commission: BasisPoints,
 }
 
 impl From<GenesisParts> for GenesisDraft {
@@ -56,6 +69,16 @@ impl From<GenesisParts> for GenesisDraft {
                 numbers: numbers.map(Some).collect(),
             }),
             parameters: parts.parameters.numbers().map(Some),
+            membership: parts.membership.map(|membership| MembershipDraft {
+                kind: membership.kind(),
+                numbers: membership
+                    .parameters
+                    .numbers()
+                    .into_iter()
+                    .map(Some)
+                    .collect(),
+                bounds: membership.bounds.into_vec(),
+            }),
             accounts: parts.accounts.into_iter().map(AccountDraft::from).collect(),
             validators: parts
                 .validators
@@ -83,6 +106,8 @@ impl From<GenesisValidator> for ValidatorDraft {
             public_key: Some(validator.public_key),
             stake: Some(validator.stake),
             possession: Some(validator.possession),
+            operator: validator.operator,
+            commission: validator.commission,
         }
     }
 }
@@ -102,6 +127,7 @@ impl GenesisDraft {
             parameters: Parameters::from_numbers(
                 self.parameters.map(|number| number.expect(ALL_READ)),
             ),
+            membership: self.membership.map(MembershipDraft::finish),
             accounts: accounts.collect(),
             validators,
             bootstrap: peers.collect(),
@@ -114,6 +140,17 @@ impl ConsensusDraft {
         let numbers = self.numbers.into_iter();
         let numbers: Vec<u128> = numbers.map(|number| number.expect(ALL_READ)).collect();
         Consensus::from_numbers(self.kind, &numbers)
+    }
+}
+
+impl MembershipDraft {
+    fn finish(self) -> Membership {
+        let numbers = self.numbers.into_iter();
+        let numbers: Vec<u128> = numbers.map(|number| number.expect(ALL_READ)).collect();
+        Membership {
+            parameters: MembershipParameters::from_numbers(self.kind, &numbers),
+            bounds: List::new(self.bounds).expect("a parameter has at most one bound"),
+        }
     }
 }
 
@@ -130,6 +167,8 @@ impl ValidatorDraft {
             public_key: self.public_key.expect(ALL_READ),
             stake: self.stake.expect(ALL_READ),
             possession: self.possession.expect(ALL_READ),
+            operator: self.operator,
+            commission: self.commission,
         }
     }
 }

@@ -10,16 +10,20 @@ use std::io::{Error, ErrorKind, Read, Result, Write};
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::{BoundError, Canonical, List};
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
-use pyralog_primitives::{Address, PublicKey, Signature};
+use pyralog_primitives::{Address, BasisPoints, PublicKey, Signature};
 
 use crate::genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
 };
+use crate::membership::Membership;
 use crate::names::{CHAIN_ID_BYTES_MAX, NAME_BYTES_MAX};
 use crate::peer::{PEER_BYTES_MAX, PeerAddress};
 
-/// Format version: the first byte of the encoding, and `format` in a document.
+/// Format version: `format` in a document, and the first byte of the encoding if the validators
+/// are fixed.
 pub(crate) const FORMAT: u8 = 1;
+/// First byte of an encoding with a membership.
+const FORMAT_WITH_MEMBERSHIP: u8 = 2;
 
 const LENGTH_PREFIX_BYTES: usize = 4;
 const AMOUNT_BYTES: usize = 16;
@@ -35,6 +39,7 @@ impl Canonical for Genesis {
         + 8
         + CONSENSUS_BYTES_MAX
         + PARAMETERS_BYTES
+        + (Membership::ENCODED_BYTES_MAX + VALIDATOR_COUNT_MAX * (1 + Address::BYTES + 2))
         + (LENGTH_PREFIX_BYTES + ACCOUNT_COUNT_MAX * ACCOUNT_BYTES)
         + (LENGTH_PREFIX_BYTES + VALIDATOR_COUNT_MAX * VALIDATOR_BYTES_MAX)
         + (LENGTH_PREFIX_BYTES + BOOTSTRAP_COUNT_MAX * (LENGTH_PREFIX_BYTES + PEER_BYTES_MAX));
@@ -46,13 +51,24 @@ pub(crate) struct HashedPart<'g>(pub(crate) &'g Genesis);
 impl BorshSerialize for HashedPart<'_> {
     fn serialize<W: Write>(&self, writer: &mut W) -> Result<()> {
         let genesis = self.0;
-        FORMAT.serialize(writer)?;
+        let format = match genesis.membership {
+            None => FORMAT,
+            Some(_) => FORMAT_WITH_MEMBERSHIP,
+        };
+        format.serialize(writer)?;
         genesis.chain_id.serialize(writer)?;
         genesis.time.serialize(writer)?;
         genesis.consensus.serialize(writer)?;
         genesis.parameters.serialize(writer)?;
         genesis.accounts.serialize(writer)?;
-        genesis.validators.serialize(writer)
+        genesis.validators.serialize(writer)?;
+        if let Some(membership) = &genesis.membership {
+            membership.serialize(writer)?;
+            for validator in &genesis.validators {
+                (validator.operator, validator.commission).serialize(writer)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -65,21 +81,28 @@ impl BorshSerialize for Genesis {
 
 impl BorshDeserialize for Genesis {
     fn deserialize_reader<R: Read>(reader: &mut R) -> Result<Self> {
-        check(
-            "genesis",
-            "format is 1",
-            u8::deserialize_reader(reader)? == FORMAT,
-        )?;
-        let parts = GenesisParts {
+        let format = u8::deserialize_reader(reader)?;
+        let is_known = matches!(format, FORMAT | FORMAT_WITH_MEMBERSHIP);
+        check("genesis", "format is 1 or 2", is_known)?;
+        let mut parts = GenesisParts {
             chain_id: BorshDeserialize::deserialize_reader(reader)?,
             time: BorshDeserialize::deserialize_reader(reader)?,
             consensus: BorshDeserialize::deserialize_reader(reader)?,
             parameters: BorshDeserialize::deserialize_reader(reader)?,
             accounts: read_accounts(reader)?,
             validators: read_validators(reader)?,
-            bootstrap: List::<PeerAddress, BOOTSTRAP_COUNT_MAX>::deserialize_reader(reader)?
-                .into_vec(),
+            membership: None,
+            bootstrap: Vec::new(),
         };
+        if format == FORMAT_WITH_MEMBERSHIP {
+            parts.membership = Some(Membership::deserialize_reader(reader)?);
+            for validator in &mut parts.validators {
+                (validator.operator, validator.commission) =
+                    <(Option<Address>, BasisPoints)>::deserialize_reader(reader)?;
+            }
+        }
+        parts.bootstrap =
+            List::<PeerAddress, BOOTSTRAP_COUNT_MAX>::deserialize_reader(reader)?.into_vec();
         Self::new(parts).map_err(|mistakes| Error::new(ErrorKind::InvalidData, mistakes))
     }
 }

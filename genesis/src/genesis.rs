@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{
-    Address, Amount, Domain, GenesisHash, PublicKey, Signature, TimestampMs, VotingPower,
+    Address, Amount, BasisPoints, Domain, GenesisHash, PublicKey, Signature, TimestampMs,
+    VotingPower,
 };
 
 use crate::collector::ErrorCollector;
@@ -13,6 +14,7 @@ use crate::consensus::Consensus;
 use crate::draft::GenesisDraft;
 use crate::encoding::HashedPart;
 use crate::errors::GenesisErrors;
+use crate::membership::Membership;
 use crate::names::{ChainId, ValidatorName};
 use crate::parameters::{Parameters, within_u64};
 use crate::peer::PeerAddress;
@@ -34,6 +36,8 @@ pub struct Genesis {
     pub(crate) time: TimestampMs,
     pub(crate) consensus: Consensus,
     pub(crate) parameters: Parameters,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) membership: Option<Membership>,
     pub(crate) accounts: BTreeMap<Address, Amount>,
     /// Validators in order of address.
     pub(crate) validators: Vec<GenesisValidator>,
@@ -51,6 +55,8 @@ pub struct GenesisParts {
     pub consensus: Consensus,
     /// Limits of blocks and transactions.
     pub parameters: Parameters,
+    /// Rules by which the validators change; `None` if they are fixed.
+    pub membership: Option<Membership>,
     /// Initial balances, in any order.
     pub accounts: Vec<Account>,
     /// Initial validators, in any order.
@@ -73,14 +79,23 @@ pub struct Account {
 pub struct GenesisValidator {
     /// Display name.
     pub name: ValidatorName,
-    /// Consensus public key. Its address identifies the validator, and the account that
-    /// receives the withdrawn stake.
+    /// Consensus public key. Its address identifies the validator.
     pub public_key: PublicKey,
     /// Bonded stake. It is not part of any balance.
     pub stake: Amount,
     /// Proof of possession of the secret key: a signature over
     /// [`pyralog_primitives::SignBytes::proof_of_possession`] of chain id and public key.
     pub possession: Signature,
+    /// Account that manages the validator and owns its stake; `None` for the address of the
+    /// validator. It is encoded with the membership, and needs one.
+    #[borsh(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<Address>,
+    /// Part of the rewards that the operator keeps. It is encoded with the membership, and is zero
+    /// without staking.
+    #[borsh(skip)]
+    #[serde(skip)]
+    pub commission: BasisPoints,
 }
 
 impl GenesisValidator {
@@ -89,8 +104,13 @@ impl GenesisValidator {
         self.public_key.address()
     }
 
+    /// Returns the account that manages the validator.
+    pub fn operator(&self) -> Address {
+        self.operator.unwrap_or_else(|| self.address())
+    }
+
     /// Returns the voting power: one vote per whole staked token.
-    pub(crate) fn power(&self) -> VotingPower {
+    pub fn power(&self) -> VotingPower {
         VotingPower::new(within_u64(whole_tokens(self.stake)))
     }
 }
@@ -148,6 +168,11 @@ impl Genesis {
     /// Returns the limits of blocks and transactions.
     pub fn parameters(&self) -> &Parameters {
         &self.parameters
+    }
+
+    /// Returns the rules by which the validators change; `None` if they are fixed.
+    pub fn membership(&self) -> Option<&Membership> {
+        self.membership.as_ref()
     }
 
     /// Returns the initial balances, without stakes.

@@ -25,6 +25,7 @@ mod encoding;
 mod errors;
 mod genesis;
 mod limits;
+mod membership;
 mod names;
 mod parameters;
 mod peer;
@@ -38,6 +39,10 @@ pub use consensus::{Consensus, ConsensusKind, RoundTiming, SoloTiming};
 pub use errors::{ERROR_COUNT_MAX, GenesisError, GenesisErrors, Line};
 pub use genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
+};
+pub use membership::{
+    MembersParameters, Membership, MembershipKind, MembershipParameters, ParameterEntry,
+    ParameterError, ParameterRange, StakeParameters,
 };
 pub use names::{CHAIN_ID_BYTES_MAX, CHAIN_ID_BYTES_MIN, ChainId, NAME_BYTES_MAX, ValidatorName};
 pub use parameters::{BLOCK_OVERHEAD_BYTES, Parameters};

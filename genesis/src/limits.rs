@@ -32,7 +32,7 @@ pub(crate) struct Limit {
 }
 
 impl Limit {
-    const fn new(
+    pub(crate) const fn new(
         key: &'static str,
         unit: Unit,
         [min, default, max]: [u128; 3],
@@ -248,6 +248,11 @@ mod tests {
             .iter()
             .chain(&SOLO_LIMITS)
             .chain(&ROUND_LIMITS)
+            .chain(
+                crate::MembershipKind::ALL
+                    .iter()
+                    .flat_map(|kind| kind.limits()),
+            )
         {
             let (min, default, max) = (limit.min(), limit.default(), limit.max());
             let row = format!("| `{}` | {default} | {min} | {max} |", limit.key);

@@ -91,6 +91,17 @@ pub enum Problem {
     /// The size cannot be parsed.
     #[error("invalid size; write \"2MiB\", \"64KiB\" or the number of bytes")]
     SizeForm,
+    /// The number cannot be parsed.
+    #[error("invalid number; write digits, such as 1000")]
+    NumberForm,
+    /// The period cannot be parsed.
+    #[error(
+        "invalid period; write whole days, hours, minutes or seconds, such as \"2d\" or \"90m\""
+    )]
+    PeriodForm,
+    /// The percentage cannot be parsed.
+    #[error("invalid percentage; write \"0%\" to \"100%\" with at most two decimals")]
+    PercentageForm,
     /// The number is below its minimum.
     #[error("too small; write {min} or more")]
     BelowMin {
@@ -184,6 +195,66 @@ pub enum Problem {
     UnbondingTooShort {
         /// Maximum age of evidence.
         min: Quantity,
+    },
+
+    // Membership.
+    /// The kind of membership does not exist.
+    #[error("unknown membership; use members or stake, or remove the section for fixed validators")]
+    UnknownMembership,
+    /// The consensus `solo` has a membership.
+    #[error(
+        "the validator of the consensus 'solo' cannot change; remove this section or change the consensus"
+    )]
+    SoloWithMembership,
+    /// A field needs another kind of membership.
+    #[error("this key needs a [membership] section{}; add one, or remove the key", if *.needs_stake { " of kind 'stake'" } else { "" })]
+    NeedsMembership {
+        /// Set if only the kind `stake` has the field.
+        needs_stake: bool,
+    },
+    /// Voters could withdraw their stake before their decision takes effect.
+    #[error("unbonding must last longer than voting_period plus timelock; write more than {min}")]
+    UnbondingWithinVote {
+        /// Voting period plus timelock.
+        min: Quantity,
+    },
+    /// The minimum inflation exceeds the maximum.
+    #[error("the minimum inflation exceeds inflation_max; write {max} or less")]
+    InflationAboveMax {
+        /// Maximum inflation.
+        max: Quantity,
+    },
+    /// The stake of a validator is below the minimum for operators.
+    #[error("the stake is below self_stake_min; write \"{min}\" or more, or lower that parameter")]
+    StakeBelowMin {
+        /// Minimum stake.
+        min: Quantity,
+    },
+    /// Two validators have the same operator.
+    #[error("duplicate operator: validators[{first}] has it too; give each validator its own")]
+    DuplicateOperator {
+        /// Index of the first entry.
+        first: usize,
+    },
+    /// The supply is too large for a network whose validators change.
+    #[error(
+        "with this section, balances and stakes may total at most {} tokens; lower them",
+        crate::membership::GENESIS_SUPPLY_MAX
+    )]
+    SupplyAboveMax,
+    /// A bound is not a pair.
+    #[error("invalid bound; write the minimum and the maximum, like [\"1d\", \"14d\"]")]
+    BoundForm,
+    /// A bound is for a parameter that governance cannot change, repeated or out of order.
+    #[error(
+        "governance cannot change this parameter, or its bound is repeated or out of order; remove it"
+    )]
+    InvalidBound,
+    /// A bound excludes the initial value.
+    #[error("the bound must include the initial value, {value}; widen it")]
+    BoundExcludesValue {
+        /// The initial value.
+        value: Quantity,
     },
 
     // Accounts and amounts.

@@ -2,11 +2,23 @@
 
 use std::fmt;
 
+use pyralog_primitives::amount::AmountError;
+use pyralog_primitives::{Amount, BasisPoints};
+
 use crate::problem::Problem;
 
 const KIB: u128 = 1024;
 const MIB: u128 = 1024 * KIB;
-const SECOND: u128 = 1000;
+pub(crate) const SECOND: u128 = 1000;
+pub(crate) const DAY: u128 = 24 * 3600 * SECOND;
+/// Suffixes of a period, from the shortest unit.
+const PERIOD_SUFFIXES: [(&str, u128); 5] = [
+    ("ms", 1),
+    ("s", SECOND),
+    ("m", 60 * SECOND),
+    ("h", 3600 * SECOND),
+    ("d", DAY),
+];
 
 /// Minimum number of digits to group; shorter numbers are readable without.
 const GROUPED_DIGITS_MIN: usize = 5;
@@ -20,6 +32,27 @@ pub(crate) enum Unit {
     Milliseconds,
     /// Plain number.
     Plain,
+    /// Milliseconds, with the suffix `ms`, `s`, `m`, `h` or `d`.
+    Period,
+    /// Smallest units of the token, written in tokens.
+    Tokens,
+    /// Basis points, written as a percentage.
+    Percent,
+}
+
+impl Unit {
+    /// Parses the text form of a number.
+    pub(crate) fn parse(self, text: &str) -> Result<u128, Problem> {
+        let plain = || parse_with_suffix(&text.replace('_', ""), &[("", 1)]);
+        match self {
+            Self::Bytes => plain().map_or_else(|| parse_size(text), Ok),
+            Self::Milliseconds => parse_duration(text),
+            Self::Plain => plain().ok_or(Problem::NumberForm),
+            Self::Period => parse_with_suffix(text, &PERIOD_SUFFIXES).ok_or(Problem::PeriodForm),
+            Self::Tokens => parse_amount(text).map(Amount::get),
+            Self::Percent => parse_percentage(text).map(BasisPoints::get),
+        }
+    }
 }
 
 /// Number with its unit, for display.
@@ -34,12 +67,19 @@ impl Quantity {
         Self { number, unit }
     }
 
+    /// Returns the number in the smallest unit.
+    pub const fn number(self) -> u128 {
+        self.number
+    }
+
     /// Formats the quantity as a TOML value; text is quoted.
     pub(crate) fn to_toml(self) -> String {
         match self.unit {
             Unit::Plain => self.to_string(),
             Unit::Bytes if !self.number.is_multiple_of(KIB) => self.to_string(),
-            Unit::Bytes | Unit::Milliseconds => format!("\"{self}\""),
+            Unit::Bytes | Unit::Milliseconds | Unit::Period | Unit::Tokens | Unit::Percent => {
+                format!("\"{self}\"")
+            }
         }
     }
 }
@@ -52,6 +92,16 @@ impl fmt::Display for Quantity {
             Unit::Milliseconds if self.number.is_multiple_of(SECOND) => (SECOND, "s"),
             Unit::Milliseconds => (1, "ms"),
             Unit::Bytes | Unit::Plain => (1, ""),
+            Unit::Period => {
+                let mut suffixes = PERIOD_SUFFIXES.into_iter();
+                let fits = |(_, factor): &(_, u128)| {
+                    self.number > 0 && self.number.is_multiple_of(*factor)
+                };
+                let (suffix, factor) = suffixes.rfind(fits).unwrap_or(("s", SECOND));
+                (factor, suffix)
+            }
+            Unit::Tokens => return Amount::new(self.number).fmt(f),
+            Unit::Percent => return BasisPoints::saturating(self.number).fmt(f),
         };
         let digits = (self.number / divisor).to_string();
         if ending.is_empty() {
@@ -85,6 +135,20 @@ pub(crate) fn parse_duration(text: &str) -> Result<u128, Problem> {
 /// Parses a size such as `64KiB`, in bytes.
 pub(crate) fn parse_size(text: &str) -> Result<u128, Problem> {
     parse_with_suffix(text, &[("KiB", KIB), ("MiB", MIB)]).ok_or(Problem::SizeForm)
+}
+
+/// Parses an amount of tokens.
+pub(crate) fn parse_amount(text: &str) -> Result<Amount, Problem> {
+    text.parse().map_err(|error| match error {
+        AmountError::NotAnAmount(_) => Problem::AmountForm,
+        AmountError::TooManyDecimals(_) => Problem::AmountTooFine,
+        AmountError::TooLarge(_) => Problem::AmountTooLarge,
+    })
+}
+
+/// Parses a percentage such as `0.5%`.
+pub(crate) fn parse_percentage(text: &str) -> Result<BasisPoints, Problem> {
+    text.parse().map_err(|_| Problem::PercentageForm)
 }
 
 /// Parses digits followed by the first matching suffix. On overflow the number saturates,

@@ -6,14 +6,15 @@
 use std::collections::BTreeMap;
 
 use pyralog_primitives::validators::{TOTAL_POWER_MAX, VALIDATOR_COUNT_MAX};
-use pyralog_primitives::{Amount, PublicKey, SignBytes};
+use pyralog_primitives::{Amount, BasisPoints, PublicKey, SignBytes};
 
 use crate::collector::ErrorCollector;
 use crate::consensus::ConsensusKind;
-use crate::draft::{AccountDraft, GenesisDraft, ValidatorDraft};
+use crate::draft::{AccountDraft, GenesisDraft, MembershipDraft, ValidatorDraft};
 use crate::errors::FieldPath;
 use crate::genesis::{ACCOUNT_COUNT_MAX, BOOTSTRAP_COUNT_MAX, whole_tokens};
 use crate::limits::{Limit, PARAMETER_LIMITS};
+use crate::membership::{GENESIS_SUPPLY_MAX, MembershipKind};
 use crate::names::ChainId;
 use crate::parameters::BLOCK_OVERHEAD_BYTES;
 use crate::peer::PeerAddress;
@@ -37,7 +38,11 @@ pub(crate) fn check(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
     check_parameters(&draft.parameters, report);
     check_accounts(&draft.accounts, report);
     check_validators(draft, report);
-    check_supply(draft, report);
+    let supply = check_supply(draft, report);
+    check_operators(draft, report);
+    if let Some(membership) = &draft.membership {
+        check_membership(draft, membership, supply, report);
+    }
     check_bootstrap(&draft.bootstrap, report);
 }
 
@@ -88,6 +93,142 @@ pub(crate) fn check_parameters(
     if let (Some(age), Some(unbonding)) = (age, unbonding) {
         let min = Quantity::new(age, Unit::Plain);
         compare(8, unbonding < age, Problem::UnbondingTooShort { min });
+    }
+}
+
+/// Checks the parameters after governance has changed one. The initial base fee no longer matters.
+pub(crate) fn check_changed_parameters(
+    numbers: &[Option<u128>; PARAMETER_LIMITS.len()],
+    report: &mut ErrorCollector<'_>,
+) {
+    let is_relevant = |index: &usize| PARAMETER_LIMITS[*index].key != "base_fee_initial";
+    let numbers = std::array::from_fn(|index| numbers[index].filter(|_| is_relevant(&index)));
+    check_parameters(&numbers, report);
+}
+
+/// Returns the value of a membership parameter, if it is within its limits.
+fn find_number(kind: MembershipKind, numbers: &[Option<u128>], key: &str) -> Option<u128> {
+    let mut all = kind.limits().iter().zip(numbers);
+    let (limit, number) = all.find(|(limit, _)| limit.key == key)?;
+    number.filter(|number| limit.check(*number).is_ok())
+}
+
+/// Checks the parameters of a membership, individually and against each other.
+pub(crate) fn check_membership_parameters(
+    kind: MembershipKind,
+    numbers: &[Option<u128>],
+    report: &mut ErrorCollector<'_>,
+) {
+    check_limits("membership", kind.limits(), numbers, report);
+    let path = |key: &'static str| FieldPath::of("membership").key(key);
+    let find = |key| find_number(kind, numbers, key);
+    if let [Some(voting), Some(timelock), Some(unbonding)] =
+        ["voting_period", "timelock", "unbonding_time"].map(find)
+        && unbonding <= voting + timelock
+    {
+        let min = Quantity::new(voting + timelock, Unit::Period);
+        report.report(
+            &path("unbonding_time"),
+            Problem::UnbondingWithinVote { min },
+        );
+    }
+    if let [Some(min), Some(max)] = ["inflation_min", "inflation_max"].map(find)
+        && min > max
+    {
+        let max = Quantity::new(max, Unit::Percent);
+        report.report(&path("inflation_min"), Problem::InflationAboveMax { max });
+    }
+}
+
+fn check_membership(
+    draft: &GenesisDraft,
+    membership: &MembershipDraft,
+    supply: Option<Amount>,
+    report: &mut ErrorCollector<'_>,
+) {
+    let MembershipDraft {
+        kind,
+        numbers,
+        bounds,
+    } = membership;
+    check_membership_parameters(*kind, numbers, report);
+    if draft
+        .consensus
+        .as_ref()
+        .is_some_and(|consensus| consensus.kind == ConsensusKind::Solo)
+    {
+        report.report(&FieldPath::of("membership"), Problem::SoloWithMembership);
+    }
+    if supply > Some(GENESIS_SUPPLY_MAX) {
+        report.report(&FieldPath::of("membership"), Problem::SupplyAboveMax);
+    }
+    if let Some(min) = find_number(*kind, numbers, "self_stake_min") {
+        for (index, validator) in draft.validators.iter().enumerate() {
+            if validator.stake.is_some_and(|stake| stake.get() < min) {
+                let min = Quantity::new(min, Unit::Tokens);
+                let path = FieldPath::of("validators").index(index).key("stake");
+                report.report(&path, Problem::StakeBelowMin { min });
+            }
+        }
+    }
+    let values = [draft.parameters.as_slice(), numbers].concat();
+    for (index, bound) in bounds.iter().enumerate() {
+        let is_ordered = index == 0 || bounds[index - 1].name < bound.name;
+        let check = || {
+            let found = kind
+                .find_mutable(bound.name.as_str())
+                .ok()
+                .filter(|_| is_ordered);
+            let (position, limit) = found.ok_or(Problem::InvalidBound)?;
+            let (min, max) = (bound.min.get(), bound.max.get());
+            limit.check(min).and(limit.check(max))?;
+            match values[position] {
+                Some(value) if !(min..=max).contains(&value) => Err(Problem::BoundExcludesValue {
+                    value: Quantity::new(value, limit.unit),
+                }),
+                _ => Ok(()),
+            }
+        };
+        report.check_result(
+            &FieldPath::of("bounds").key(bound.name.to_string()),
+            check(),
+        );
+    }
+}
+
+/// Checks the fields of validators that need a membership.
+fn check_operators(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
+    let kind = draft.membership.as_ref().map(|membership| membership.kind);
+    let mut seen = BTreeMap::new();
+    for (index, validator) in draft
+        .validators
+        .iter()
+        .enumerate()
+        .take(VALIDATOR_COUNT_MAX)
+    {
+        let path = |key: &'static str| FieldPath::of("validators").index(index).key(key);
+        if validator.commission > BasisPoints::ZERO && kind != Some(MembershipKind::Stake) {
+            report.report(
+                &path("commission"),
+                Problem::NeedsMembership { needs_stake: true },
+            );
+        }
+        if kind.is_none() {
+            if validator.operator.is_some() {
+                report.report(
+                    &path("operator"),
+                    Problem::NeedsMembership { needs_stake: false },
+                );
+            }
+            continue;
+        }
+        let key_address = validator.public_key.map(|key| key.address());
+        if let Some(operator) = validator.operator.or(key_address) {
+            let first = *seen.entry(operator).or_insert(index);
+            if first != index {
+                report.report(&path("operator"), Problem::DuplicateOperator { first });
+            }
+        }
     }
 }
 
@@ -198,8 +339,8 @@ fn check_key(
     }
 }
 
-/// Reports the first balance or stake with which the total overflows.
-fn check_supply(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
+/// Returns the total of balances and stakes, or reports the first with which it overflows.
+fn check_supply(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) -> Option<Amount> {
     let balances = draft.accounts.iter().enumerate();
     let balances = balances.map(|(index, account)| ("accounts", index, "balance", account.balance));
     let stakes = draft.validators.iter().enumerate();
@@ -209,10 +350,11 @@ fn check_supply(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
         let Some(sum) = total.checked_add(amount.unwrap_or_default()) else {
             let path = FieldPath::of(list).index(index).key(key);
             report.report(&path, Problem::SupplyTooLarge);
-            return;
+            return None;
         };
         total = sum;
     }
+    Some(total)
 }
 
 fn check_bootstrap(peers: &[Option<PeerAddress>], report: &mut ErrorCollector<'_>) {

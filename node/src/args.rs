@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
+use pyralog_primitives::Height;
 
 use crate::roles::{ObeliskArgs, PyramidArgs};
 
@@ -30,7 +31,8 @@ defaults.
 
 Exit codes: 0 clean shutdown, 1 runtime error, 2 invalid usage, 70 inconsistent
 chain data, 73 data directory in use by another process, 74 I/O error or corrupt
-files, 78 invalid configuration or genesis document, or system limit too low.
+files, 78 invalid configuration or genesis document, system limit too low, or
+upgrade needed.
 Signals: SIGINT and SIGTERM shut down gracefully, a second one at once; SIGHUP
 reloads the log filter."
 )]
@@ -61,6 +63,9 @@ pub struct Args {
     /// a member directory from `pyralog cluster create`
     #[arg(long, value_name = "DIR", requires = "validator_key")]
     pub(crate) failover: Option<PathBuf>,
+    /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT", requires = "genesis")]
+    pub(crate) skip_upgrade: Option<Height>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657
     #[arg(long, global = true, help_heading = NETWORK_NODE, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,

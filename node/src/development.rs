@@ -42,6 +42,7 @@ pub(crate) fn genesis_document() -> String {
             .expect("it follows the rule of names of chains; a test parses it"),
         time: parse_time(TIME).expect("it is written as times are; a test parses it"),
         consensus: ConsensusKind::Solo,
+        membership: None,
     });
     for (_, address, balance) in accounts() {
         text.push_str(&account_entry(&address, balance));

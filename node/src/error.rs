@@ -248,6 +248,7 @@ impl From<ChainStartError> for NodeError {
     fn from(error: ChainStartError) -> Self {
         match error {
             ChainStartError::Open(error) => error.into(),
+            ChainStartError::Halt(halt) => Self::Halt(halt),
             ChainStartError::Driver(halt) => Self::Halt(halt.into()),
         }
     }

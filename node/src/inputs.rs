@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
 use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis};
 use pyralog_keys::{Keystore, Password};
-use pyralog_primitives::SecretKey;
+use pyralog_primitives::{Height, SecretKey};
 use zeroize::Zeroizing;
 
 use crate::args::Args;
@@ -28,6 +28,8 @@ const PASSWORD_BYTES_MAX: usize = 4096;
 pub(crate) struct ChainSpec {
     pub(crate) genesis_document: String,
     pub(crate) genesis: Genesis,
+    /// Height of an upgrade that the operator ignores.
+    pub(crate) skipped_upgrade: Option<Height>,
 }
 
 impl ChainSpec {
@@ -42,6 +44,7 @@ impl ChainSpec {
             Ok(genesis) => Ok(Self {
                 genesis_document: document,
                 genesis,
+                skipped_upgrade: args.skip_upgrade,
             }),
             Err(mistakes) => Err(NodeError::Genesis { path, mistakes }),
         }
@@ -103,7 +106,8 @@ pub(crate) fn validator_key(
     };
     let given = key.public_key().address();
     let is_validator = genesis.validator_set().find(&given).is_some();
-    if is_validator {
+    // With a membership, any key may be elected later.
+    if is_validator || genesis.membership().is_some() {
         return Ok(Some(key));
     }
     let validators = genesis.validators().iter();

@@ -95,8 +95,8 @@ impl Node {
         let listeners = listen(&settings).await?;
         let (rpc, metrics_address) = listeners.addresses()?;
         let head = load_chain_head(&replica)?;
-        set_initial_metrics(&metrics, &network, &head, replica.store());
-        let pool = start_pool(&network, &settings, &head, replica.store(), &metrics)?;
+        set_initial_metrics(&metrics, &head, replica.store());
+        let pool = start_pool(&settings, &head, replica.store(), &metrics)?;
         // Declared before the handles of the pool: on an error, those are dropped first,
         // which ends the threads.
         let mut threads = JoinOnDrop(pool.threads.into());
@@ -132,6 +132,7 @@ impl Node {
         tasks.spawn(Arc::clone(&health).run(watched, shared.stop.clone()));
         tasks.spawn(shared.clone().serve_health(listeners.metrics, health));
         if let Some(swarm) = &swarm {
+            tasks.spawn(shared.follow_validators(swarm));
             let channel = swarm.channel(Channel::Transactions);
             let (pool, stop) = (shared.pool.clone(), shared.stop.clone());
             tasks.spawn_on(tx_gossip::run(channel, pool, pool_news, stop), p2p_runtime);
@@ -261,6 +262,7 @@ impl SharedHandles {
             network: channels,
             proposer: own,
             is_takeover,
+            skipped_upgrade: network.skipped_upgrade,
             proposal_delay: proposal_delay(network.genesis.consensus()),
             pool: self.pool.clone(),
             feed: Arc::clone(&self.feed),
@@ -271,6 +273,10 @@ impl SharedHandles {
             stop: self.stop.clone(),
         };
         Ok(parts.start_threads()?)
+    }
+
+    fn follow_validators(&self, swarm: &Swarm) -> impl Future<Output = ()> + use<> {
+        peers::follow_validators(swarm.handle(), self.feed.subscribe(), self.stop.clone())
     }
 
     fn health(&self, block_interval: DurationMs) -> Health {
@@ -318,7 +324,7 @@ impl SharedHandles {
         let peers = context.peers.clone();
         ChainTables::new(Sources {
             store: Arc::clone(&self.store),
-            validators: rpc::validator_views(&context.genesis),
+            genesis: context.genesis.clone(),
             peers: Box::new(move || {
                 let peers = peers.as_ref().map(SwarmHandle::peers);
                 let peers = peers.unwrap_or_default().into_iter();
@@ -406,15 +412,16 @@ pub(crate) fn load_chain_head(replica: &Replica) -> Result<ChainHead, NodeError>
         time: tip.time,
         state_root: tip.tree.root(),
         chain: chain.ok_or(missing)?,
+        rules: tip.rules.clone(),
         provable: replica.ledger.provable().cloned(),
     })
 }
 
 /// Sets the initial values of the metrics.
-fn set_initial_metrics(metrics: &Metrics, network: &ChainSpec, head: &ChainHead, store: &Store) {
+fn set_initial_metrics(metrics: &Metrics, head: &ChainHead, store: &Store) {
     metrics
         .consensus
-        .set_validators(network.genesis.validators().len());
+        .set_validators(head.rules.validators.current.count());
     metrics.consensus.set_height(head.height);
     metrics.consensus.set_round(Round::FIRST);
     metrics.consensus.set_missing_power(VotingPower::new(0));
@@ -426,7 +433,6 @@ fn set_initial_metrics(metrics: &Metrics, network: &ChainSpec, head: &ChainHead,
 }
 
 fn start_pool(
-    network: &ChainSpec,
     settings: &Settings,
     head: &ChainHead,
     store: &Arc<Store>,
@@ -437,7 +443,7 @@ fn start_pool(
         gapped_bytes_max: settings.mempool.gapped_bytes_max,
         sender_count_max: settings.mempool.sender_count_max,
     };
-    let pool = pool::start(&network.genesis, limits, head, store, metrics)?;
+    let pool = pool::start(limits, head, store, metrics)?;
     Ok(pool)
 }
 

@@ -2,14 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use pyralog_config::{P2pSettings, PeerNames};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
-use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmSettings, ValidatorProof};
+use pyralog_swarm::{
+    Clock, ConnectionLimits, PeerAddress, Swarm, SwarmHandle, SwarmSettings, ValidatorProof,
+};
 use tokio::runtime::Handle;
+use tokio::sync::watch;
 use zeroize::Zeroizing;
 
+use crate::chain::ChainHead;
 use crate::error::NodeError;
 use crate::home::{Home, read_text_if_exists, write_secret};
 use crate::inputs::ChainSpec;
@@ -27,7 +32,7 @@ pub(crate) async fn join(
 ) -> Result<Option<Swarm>, NodeError> {
     if !settings.enabled {
         let count = network.genesis.validators().len();
-        return if count == 1 && validator.is_some() {
+        return if count == 1 && validator.is_some() && network.genesis.membership().is_none() {
             Ok(None)
         } else {
             Err(NodeError::P2pRequired { count })
@@ -65,11 +70,30 @@ pub(crate) async fn join(
         clock: Clock::system(),
     };
     let starting = runtime.spawn(Swarm::start(swarm));
-    let swarm = starting.await.expect("starting does not panic")?;
-    let validators = network.genesis.validators().iter();
-    let keys = validators.map(|validator| validator.public_key).collect();
-    swarm.handle().set_validators(keys);
-    Ok(Some(swarm))
+    Ok(Some(starting.await.expect("starting does not panic")?))
+}
+
+/// Updates the swarm's validator keys whenever the current or the next set changes, so that it connects
+/// to their nodes.
+pub(crate) async fn follow_validators(
+    swarm: SwarmHandle,
+    mut heads: watch::Receiver<Arc<ChainHead>>,
+    mut stop: watch::Receiver<bool>,
+) {
+    loop {
+        let sets = Arc::clone(&heads.borrow_and_update().rules.validators);
+        let validators = sets.current.iter().chain(sets.next.iter());
+        swarm.set_validators(validators.map(|validator| validator.key).collect());
+        tokio::select! {
+            changed = heads.wait_for(|head| !Arc::ptr_eq(&head.rules.validators, &sets)) => {
+                if changed.is_err() {
+                    return;
+                }
+            }
+            // Also completes if the sender is dropped.
+            _ = stop.wait_for(|stop| *stop) => return,
+        }
+    }
 }
 
 /// Returns the bootstrap peers of the genesis document and of the settings.

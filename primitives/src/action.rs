@@ -9,10 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
 use crate::codec::{BoundError, Bytes};
+use crate::governance::GovernanceAction;
 use crate::hash::Hash;
 use crate::keys::Address;
 use crate::merkle::Extension;
+use crate::staking::StakingAction;
 use crate::text::json_as_text;
+use crate::vote::Evidence;
 
 /// Maximum number of actions in a transaction. Too low: batches need many transactions.
 /// Too high: a failure in the last action wastes much execution.
@@ -92,20 +95,36 @@ pub enum Action {
         /// The new keeper.
         keeper: Address,
     },
+    /// Manages a validator or a delegation, in a network with staking.
+    Staking(StakingAction),
+    /// Submits a proposal or votes on one.
+    Governance(GovernanceAction),
+    /// Reports double-signing.
+    ReportEvidence {
+        /// The two conflicting signatures.
+        evidence: Box<Evidence>,
+    },
 }
 
 impl Action {
-    /// Returns the amount that the action transfers from the sender, excluding the fee.
+    /// Returns the amount that the action transfers from the sender, excluding fee and deposits.
     pub const fn transferred_amount(&self) -> Amount {
         match self {
-            Self::Transfer { amount, .. } => *amount,
+            Self::Transfer { amount, .. }
+            | Self::Staking(
+                StakingAction::CreateValidator { amount, .. }
+                | StakingAction::Delegate { amount, .. },
+            ) => *amount,
             Self::Put { .. }
             | Self::Delete { .. }
             | Self::Append { .. }
             | Self::Notarize { .. }
             | Self::OpenJournal { .. }
             | Self::Extend { .. }
-            | Self::SetKeeper { .. } => Amount::ZERO,
+            | Self::SetKeeper { .. }
+            | Self::Staking(_)
+            | Self::Governance(_)
+            | Self::ReportEvidence { .. } => Amount::ZERO,
         }
     }
 }

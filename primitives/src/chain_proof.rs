@@ -5,8 +5,8 @@
 //! ```
 //!
 //! The roots in a header are those after its parent, so the effects of a block are proved
-//! by the header of the next one. The verifier must already know the validators of that
-//! height, from genesis or by tracking validator set changes.
+//! by the header of the next one. The verifier knows the validators of genesis. If the
+//! header has other validators, the file contains a [`ValidatorSetProof`] for them.
 //!
 //! Invariant: if [`ChainProof::verify`] succeeds, the claim is true on the chain that
 //! validators with more than two thirds of the power signed, and only the claim
@@ -25,34 +25,42 @@ use crate::numbers::Height;
 use crate::receipt::{Event, OutcomeSummary, Receipt, ReceiptSummary};
 use crate::state::{JournalState, StateKey};
 use crate::state_proof::{StateProof, StateProofError};
+use crate::validator_set_proof::{ValidatorSetProof, ValidatorSetProofError};
 use crate::validators::ValidatorSet;
 
-/// Magic bytes of a proof file. The last two are the format version, so that a newer file
-/// is reported as such.
-const MAGIC: [u8; 8] = *b"PYRPRF\x01\x00";
+/// Magic bytes of a proof file. The format version follows, so that a newer file is reported as
+/// such.
+const MAGIC: [u8; 6] = *b"PYRPRF";
+/// Version of a file whose header the validators of genesis have signed.
+const VERSION_WITHOUT_SET: u16 = 1;
+/// Version of a file that ends with a [`ValidatorSetProof`].
+const VERSION_WITH_SET: u16 = 2;
 
-/// Claim about the chain with everything needed to verify it, except the validators'
-/// keys.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+/// Claim about the chain with everything needed to verify it, except the validators of
+/// genesis.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChainProof {
-    #[serde(skip)]
-    magic: Magic,
     /// The claim.
     pub claim: Claim,
     /// Header that commits to the claim.
     pub header: Header,
     /// Finality certificate of the header.
     pub certificate: Certificate,
+    /// Proof of the header's validator set; `None` if it is the genesis set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub validator_set_proof: Option<Box<ValidatorSetProof>>,
 }
 
 impl Canonical for ChainProof {
     const ENCODED_BYTES_MAX: usize = MAGIC.len()
+        + size_of::<u16>()
         + 1
         + Receipt::ENCODED_BYTES_MAX
         + InclusionProof::ENCODED_BYTES_MAX
         + Header::ENCODED_BYTES_MAX
-        + Certificate::ENCODED_BYTES_MAX;
+        + Certificate::ENCODED_BYTES_MAX
+        + ValidatorSetProof::ENCODED_BYTES_MAX;
 }
 
 /// Fact that a header commits to. New variants are appended at the end.
@@ -100,26 +108,41 @@ pub enum Claim {
     },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-struct Magic;
-
-impl BorshSerialize for Magic {
+impl BorshSerialize for ChainProof {
     fn serialize<W: std::io::Write>(&self, writer: &mut W) -> std::io::Result<()> {
-        writer.write_all(&MAGIC)
+        let version = match self.validator_set_proof {
+            None => VERSION_WITHOUT_SET,
+            Some(_) => VERSION_WITH_SET,
+        };
+        let fields = (MAGIC, version, &self.claim, &self.header, &self.certificate);
+        BorshSerialize::serialize(&fields, writer)?;
+        match &self.validator_set_proof {
+            None => Ok(()),
+            Some(proof) => BorshSerialize::serialize(proof, writer),
+        }
     }
 }
 
-impl BorshDeserialize for Magic {
+impl BorshDeserialize for ChainProof {
     fn deserialize_reader<R: std::io::Read>(reader: &mut R) -> std::io::Result<Self> {
-        if <[u8; 8]>::deserialize_reader(reader)? == MAGIC {
-            return Ok(Self);
-        }
-        let rule = "it begins with PYRPRF and version 1; this is another file or a newer version";
-        Err(BoundError::Rule {
-            what: "proof file",
-            rule,
-        }
-        .into())
+        let has_set = match <([u8; 6], u16)>::deserialize_reader(reader)? {
+            (MAGIC, VERSION_WITHOUT_SET) => false,
+            (MAGIC, VERSION_WITH_SET) => true,
+            _ => {
+                let rule = "it begins with PYRPRF and version 1 or 2; this is another file or a \
+                            newer version";
+                let what = "proof file";
+                return Err(BoundError::Rule { what, rule }.into());
+            }
+        };
+        let (claim, header, certificate) = BorshDeserialize::deserialize_reader(reader)?;
+        let validator_set_proof = has_set.then(|| BorshDeserialize::deserialize_reader(reader));
+        Ok(Self {
+            claim,
+            header,
+            certificate,
+            validator_set_proof: validator_set_proof.transpose()?,
+        })
     }
 }
 
@@ -167,20 +190,23 @@ pub enum ChainProofError {
     /// The certificate is invalid.
     #[error("invalid certificate: {0}")]
     Certificate(#[from] CertificateError),
+    /// The validators of the header do not descend from those of genesis.
+    #[error(transparent)]
+    ValidatorSetProof(#[from] ValidatorSetProofError),
 }
 
 impl ChainProof {
     /// Creates a proof from its parts without verifying it.
     pub fn new(claim: Claim, header: Header, certificate: Certificate) -> Self {
         Self {
-            magic: Magic,
             claim,
             header,
             certificate,
+            validator_set_proof: None,
         }
     }
 
-    /// Verifies the claim for a network, given the validators of the header's height.
+    /// Verifies the claim for a network, given the validators of its genesis.
     /// Returns the height of the block after which, or in which, the claim holds; 0 is
     /// the genesis state.
     pub fn verify(
@@ -203,6 +229,10 @@ impl ChainProof {
                 certified,
                 header: id,
             });
+        }
+        if let Some(proof) = &self.validator_set_proof {
+            proof.verify(genesis, validators, header, &self.certificate)?;
+            return Ok(self.height());
         }
         if validators.root() != header.validators_root {
             return Err(ChainProofError::ValidatorSetMismatch {

@@ -156,6 +156,28 @@ impl<T, const MAX: usize> List<T, MAX> {
     pub fn into_vec(self) -> Vec<T> {
         self.0
     }
+
+    /// Appends an item; fails if the list is full.
+    pub fn push(&mut self, item: T) -> Result<(), BoundError> {
+        check_count("list", self.0.len() + 1, MAX)?;
+        self.0.push(item);
+        Ok(())
+    }
+
+    /// Removes and returns the item at an index, which must exist.
+    pub fn remove(&mut self, index: usize) -> T {
+        self.0.remove(index)
+    }
+
+    /// Keeps only the items for which `keep` returns `true`.
+    pub fn retain(&mut self, keep: impl FnMut(&T) -> bool) {
+        self.0.retain(keep);
+    }
+
+    /// Returns the items for changing them in place.
+    pub fn as_mut_slice(&mut self) -> &mut [T] {
+        &mut self.0
+    }
 }
 
 impl<T, const MAX: usize> Default for List<T, MAX> {

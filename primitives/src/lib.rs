@@ -14,37 +14,44 @@
 
 pub mod action;
 pub mod amount;
+mod basis_points;
 pub mod batch;
 pub mod block;
 pub mod certificate;
 pub mod chain_proof;
 pub mod codec;
+pub mod governance;
 mod hash;
 mod ids;
 pub mod kernel;
 mod keys;
+mod label;
 pub mod merkle;
 mod numbers;
 pub mod receipt;
 mod sign_bytes;
+pub mod staking;
 pub mod state;
 pub mod state_proof;
 pub mod text;
 pub mod transaction;
 pub mod tree_head;
+pub mod validator_set_proof;
 pub mod validators;
 pub mod vote;
 pub mod write_set;
 
 pub use amount::Amount;
+pub use basis_points::BasisPoints;
 pub use hash::{Domain, DomainHasher, Hash};
 pub use ids::{
     BlockId, CertificateHash, GenesisHash, ParametersHash, SignedTransactionId, StateRoot,
     TransactionId,
 };
 pub use keys::{Address, AddressError, BadSignature, PublicKey, SecretKey, Signature, WeakKey};
+pub use label::Label;
 pub use numbers::{
     BlockCount, ByteCount, Compute, DurationMs, FailureCode, Height, LeafCount, LeafIndex, Nonce,
-    NumberError, Round, TimestampMs, VotingPower, WorkNonce,
+    NumberError, ParameterValue, ProposalId, Round, TimestampMs, VotingPower, WorkNonce,
 };
 pub use sign_bytes::SignBytes;

@@ -102,6 +102,14 @@ number!(
     /// Index of a leaf in a Merkle tree, counted from 0.
     LeafIndex(u64)
 );
+number!(
+    /// Number of a governance proposal; the first has number 1.
+    ProposalId(u64)
+);
+number!(
+    /// Value of a network parameter in its smallest unit.
+    ParameterValue(u128)
+);
 
 impl Height {
     /// Height of the first block.

@@ -27,6 +27,8 @@ pub(crate) enum Purpose {
     ViewChange,
     /// A proof of possession of a validator's secret key.
     Possession,
+    /// A consensus key's consent to its registration as a validator.
+    Registration,
     /// A validator's confirmation that a node belongs to it.
     NodeOfValidator,
     /// A server's statement about the record log of its database.
@@ -43,6 +45,7 @@ impl Purpose {
             Self::Proposal => b"pyralog proposal v1\0",
             Self::ViewChange => b"pyralog view change v1\0",
             Self::Possession => b"pyralog validator possession v1\0",
+            Self::Registration => b"pyralog validator registration v1\0",
             Self::NodeOfValidator => b"pyralog node of validator v1\0",
             Self::TreeHead => b"pyralog tree head v1\0",
             Self::Text => b"pyralog text v1\0",

@@ -3,6 +3,9 @@
 //! The state is one map. The state root covers most of it. Entries and inner nodes of a
 //! journal are outside the state tree, which keeps the tree small; the journal's peaks,
 //! which are in the tree, commit to them. Such rows are proved through their journal.
+//!
+//! The keys from [`StateKey::Config`] on exist only in networks whose validators change. The chain
+//! defines their values.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
@@ -13,7 +16,7 @@ use crate::codec::Canonical;
 use crate::hash::{Domain, Hash};
 use crate::keys::Address;
 use crate::merkle::{NodePosition, Peaks};
-use crate::numbers::{BlockCount, Height, LeafIndex, Nonce, TimestampMs};
+use crate::numbers::{BlockCount, Height, LeafIndex, Nonce, ProposalId, TimestampMs};
 use crate::state_proof::STATE_KEY_BYTES_MAX;
 use crate::vote::Offence;
 
@@ -87,6 +90,57 @@ pub enum StateKey {
         /// Address of the validator.
         validator: Address,
     },
+    /// Parameters in force, and upgrades.
+    Config,
+    /// Validator sets of the last, the current and the next height.
+    ValidatorSets,
+    /// A past change of the validator set: a [`crate::validator_set_proof::ValidatorSetTransition`].
+    ValidatorSetTransition {
+        /// Number of earlier changes.
+        index: u64,
+    },
+    /// Validators that take part in the next election.
+    Candidates,
+    /// A registered validator.
+    Validator {
+        /// Address of its consensus key.
+        validator: Address,
+    },
+    /// Delegations and unbonding stake of an account.
+    Delegator {
+        /// Address of the account.
+        delegator: Address,
+    },
+    /// A position in the unbonding queue.
+    UnbondingQueue {
+        /// Number of earlier positions.
+        index: u64,
+    },
+    /// Supply, treasury, deposits, inflation, and the ends of the unbonding queue.
+    Economy,
+    /// Proposals that wait for their tally or execution.
+    OpenProposals,
+    /// A governance proposal.
+    Proposal {
+        /// Number of the proposal.
+        proposal: ProposalId,
+    },
+    /// A vote on a proposal.
+    Vote {
+        /// Number of the proposal.
+        proposal: ProposalId,
+        /// Account that voted.
+        voter: Address,
+    },
+    /// Shares in one validator that have voted on a proposal, by option.
+    Tally {
+        /// Number of the proposal.
+        proposal: ProposalId,
+        /// The validator.
+        validator: Address,
+    },
+    /// Validators that were recently slashed for double-signing.
+    Offenders,
 }
 
 impl Canonical for StateKey {
@@ -115,7 +169,20 @@ impl StateKey {
             | Self::Account { .. }
             | Self::Notarization { .. }
             | Self::Offence { .. }
-            | Self::MissedBlocks { .. } => 0,
+            | Self::MissedBlocks { .. }
+            | Self::Config
+            | Self::ValidatorSets
+            | Self::ValidatorSetTransition { .. }
+            | Self::Candidates
+            | Self::Validator { .. }
+            | Self::Delegator { .. }
+            | Self::UnbondingQueue { .. }
+            | Self::Economy
+            | Self::OpenProposals
+            | Self::Proposal { .. }
+            | Self::Vote { .. }
+            | Self::Tally { .. }
+            | Self::Offenders => 0,
         }
     }
 

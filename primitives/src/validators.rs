@@ -152,6 +152,11 @@ impl ValidatorSet {
             .map(ValidatorIndex)
     }
 
+    /// Returns the validator with this address.
+    pub fn member(&self, address: &Address) -> Option<&Validator> {
+        self.get(self.find(address)?)
+    }
+
     /// Returns the total voting power.
     pub fn total_power(&self) -> VotingPower {
         self.total

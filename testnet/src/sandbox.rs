@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use pyralog_keys::{EncryptOptions, EncryptRandomness, KdfCost, Keystore, Password};
+use pyralog_primitives::SecretKey;
 use tempfile::TempDir;
 
 /// Temporary directory with the home of a node, and the output of its processes. Dropping
@@ -18,6 +20,21 @@ impl Sandbox {
     pub fn new() -> Self {
         let directory = tempfile::tempdir().expect("there is a directory for temporary files");
         Self { directory }
+    }
+
+    /// Stores a key in the home, with the cheapest encryption. Returns the path of its password file.
+    pub fn write_key(&self, name: &str, key: &SecretKey) -> PathBuf {
+        const PASSWORD: &str = "password";
+        let options = EncryptOptions {
+            path: None,
+            description: name.parse().expect("tests give short names"),
+            cost: KdfCost::MIN,
+            randomness: EncryptRandomness::from_bytes(&[0; EncryptRandomness::BYTES]),
+        };
+        let password = Password::new(PASSWORD).expect("it is a valid password");
+        let keystore = Keystore::encrypt(key, &password, options).expect("the cost is minimal");
+        self.write(&format!("home/keys/{name}.json"), &keystore.to_json());
+        self.write("password", PASSWORD)
     }
 
     /// Returns the home directory of the node.

@@ -4,7 +4,8 @@
 //! others are the expected output, in which `…` stands for any text, and a line `…` for any
 //! lines. The blocks of a page share one shell. `<!-- run on=bob with=FILE,FILE -->`
 //! continues on another machine: a directory with its own home and its own loopback
-//! address, to which the files of the machine before are copied.
+//! address, to which the files of the machine before are copied. `PYRALOG_PAGE=create.md` runs
+//! only that page.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
@@ -185,10 +186,12 @@ fn pages() -> Vec<PathBuf> {
 #[test]
 fn commands_of_readme_and_guides_print_what_the_pages_show() {
     let mut failures = String::new();
+    let only = std::env::var("PYRALOG_PAGE").ok();
     let (mut guides, mut commands) = (0, 0);
     for page in pages() {
         let guide = Guide::parse(&fs::read_to_string(&page).unwrap());
-        if guide.steps.is_empty() {
+        let is_selected = only.as_ref().is_none_or(|name| page.ends_with(name));
+        if guide.steps.is_empty() || !is_selected {
             continue;
         }
         guides += 1;
@@ -199,7 +202,7 @@ fn commands_of_readme_and_guides_print_what_the_pages_show() {
     }
     assert!(failures.is_empty(), "{failures}");
     assert!(
-        guides >= 5 && commands >= 50,
+        guides >= 5 && commands >= 50 || only.is_some() && guides > 0,
         "only {commands} commands on {guides} pages"
     );
 }

@@ -12,6 +12,7 @@
 
 mod source_queues;
 
+use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::SignatureStatus;
 use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::Transaction;
@@ -149,6 +150,11 @@ impl AdmissionQueue {
             signature_cache: ExpiringCache::new(SIGNATURE_CACHE_COUNT_MAX),
             suspects: ExpiringCache::new(SUSPECT_COUNT_MAX),
         }
+    }
+
+    /// Applies changed parameters to later transactions.
+    pub fn set_parameters(&mut self, parameters: Parameters) {
+        self.rules.parameters = parameters;
     }
 
     /// Adds a transaction to the queue of its source, after all checks that need neither

@@ -99,7 +99,11 @@ impl<'a> Candidates<'a> {
             position: cursor.position + 1,
         };
         let is_ready = next.position < next.queue.index_data.ready;
-        if is_ready && next.entry().transaction.base_fee_limit() >= self.base_fee {
+        let is_limited = self
+            .pool
+            .rate_limit
+            .is_some_and(|limit| next.position as u64 >= limit);
+        if is_ready && !is_limited && next.entry().transaction.base_fee_limit() >= self.base_fee {
             self.followers.push(next);
         }
     }

@@ -18,6 +18,7 @@ use super::pool_transaction::{ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolT
 use super::queue::{Arrival, Entry, Queue};
 use super::rules::AdmissionRules;
 use super::status::{Past, Standing, Status};
+use crate::config::ChainConfig;
 
 /// Capacity limits of the pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +90,8 @@ impl Limits {
 #[derive(Clone, Debug)]
 pub struct Mempool {
     pub(super) rules: AdmissionRules,
+    /// Maximum number of transactions of one sender in a block, if there is one.
+    pub(super) rate_limit: Option<u64>,
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
@@ -129,6 +132,7 @@ impl Mempool {
         limits.check()?;
         Ok(Self {
             rules,
+            rate_limit: None,
             limits,
             height,
             senders: BTreeMap::new(),
@@ -140,6 +144,13 @@ impl Mempool {
             past: Past::new(),
             next_arrival: Arrival(0),
         })
+    }
+
+    /// Applies changed parameters to later transactions. Pending ones that no longer fit a block
+    /// stay until they expire.
+    pub fn set_config(&mut self, config: &ChainConfig) {
+        self.rules.parameters = config.parameters;
+        self.rate_limit = config.free_transactions_per_block();
     }
 
     /// Returns the number of pending transactions.

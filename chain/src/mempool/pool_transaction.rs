@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 
 use pyralog_primitives::action::Action;
 use pyralog_primitives::batch::BatchItem;
+use pyralog_primitives::governance::GovernanceAction;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Address, Amount, ByteCount, Domain, Nonce, SignBytes, Signature, SignedTransactionId,
@@ -19,7 +20,7 @@ pub const ENTRY_OVERHEAD_BYTES: ByteCount = ByteCount::new(2_100);
 
 /// Memory of an action besides its encoding. Too low: transactions with many short
 /// actions exceed the limit.
-pub const ACTION_OVERHEAD_BYTES: ByteCount = ByteCount::new(160);
+pub const ACTION_OVERHEAD_BYTES: ByteCount = ByteCount::new(192);
 
 /// Size above which a transaction is copied to an allocation of exact size. Too low:
 /// small transactions are copied without benefit. Too high: unused allocated memory
@@ -119,6 +120,14 @@ impl PoolTransaction {
     /// Returns the memory counted against [`super::Limits::bytes_max`].
     pub fn weight(&self) -> ByteCount {
         let actions = self.body().actions.len() as u64;
+        let is_proposal = |action: &&Action| {
+            matches!(
+                action,
+                Action::Governance(GovernanceAction::SubmitProposal { .. })
+            )
+        };
+        // The content of a proposal takes more memory than its encoding.
+        let actions = actions + 2 * self.body().actions.iter().filter(is_proposal).count() as u64;
         let overhead = ENTRY_OVERHEAD_BYTES.get() + ACTION_OVERHEAD_BYTES.get() * actions;
         ByteCount::new(self.0.bytes.get() + overhead)
     }

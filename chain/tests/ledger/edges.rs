@@ -535,7 +535,10 @@ fn action_above_compute_limit_fails() {
 
 #[test]
 fn codes_and_reasons_match_specification() {
-    let page = include_str!("../../../docs/src/spec/execution.md");
+    let page = concat!(
+        include_str!("../../../docs/src/spec/execution.md"),
+        include_str!("../../../docs/src/spec/membership.md")
+    );
     for error in ActionError::ALL {
         let row = format!("| {} | `{}` |", error.code(), error.reason());
         assert!(page.contains(&row), "{row}");

@@ -52,6 +52,8 @@ pub(crate) fn validator(number: u8, power: u64) -> GenesisValidator {
     let public_key = key(number).public_key();
     GenesisValidator {
         name: format!("v{number}").parse::<ValidatorName>().unwrap(),
+        operator: None,
+        commission: pyralog_primitives::BasisPoints::ZERO,
         public_key,
         stake: Amount::from_tokens(power),
         possession: key(number).sign(&SignBytes::proof_of_possession(CHAIN_ID, &public_key)),
@@ -74,6 +76,7 @@ pub(crate) fn genesis_with(
         time: TimestampMs::new(1_700_000_000_000),
         consensus,
         parameters,
+        membership: None,
         accounts: (1..=count).map(account).collect(),
         validators,
         bootstrap: Vec::new(),
@@ -116,10 +119,7 @@ pub(crate) fn new_ledger(
     let mut tree = StateTree::default();
     tree.update(&state.tree_changes());
     let tip = Tip::genesis(genesis, tree);
-    (
-        Ledger::new(genesis, tip, memory.clone(), memory_max),
-        memory,
-    )
+    (Ledger::new(tip, memory.clone(), memory_max), memory)
 }
 
 pub(crate) fn certify(genesis: &Genesis, height: Height, block: BlockId) -> Certificate {

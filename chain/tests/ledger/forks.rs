@@ -276,7 +276,11 @@ fn ledger_matches_model_over_forks_and_reorganizations() {
     println!("{seed} chains: {all:?}");
     assert!(all.left_out > 1000 && all.recomputed > 20 && all.full > 0 && all.dropped > 20);
     let unreachable = ["journal_full"];
-    for error in ActionError::ALL {
+    // The later errors need a membership.
+    for error in ActionError::ALL
+        .into_iter()
+        .filter(|error| *error < ActionError::UnsupportedAction)
+    {
         let times = all.failed.get(error.reason()).copied().unwrap_or_default();
         assert_eq!(
             times > 0,

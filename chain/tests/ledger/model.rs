@@ -239,6 +239,9 @@ impl Model {
                     _ => return Err(ActionError::WrongJournalType),
                 }
             }
+            Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
+                unreachable!("the tests of memberships have their own model")
+            }
             Action::Notarize { digest } => {
                 if self.notarized.contains_key(digest) {
                     return Err(ActionError::AlreadyNotarized);
@@ -338,5 +341,6 @@ fn cost(action: &Action) -> u64 {
         | Action::Notarize { .. }
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => 6000,
+        Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => 400_000,
     }
 }

@@ -1,6 +1,8 @@
 //! Tests of the order in which transactions are selected for a block.
 
+use pyralog_chain::ChainConfig;
 use pyralog_chain::mempool::{PoolTransaction, SKIPPED_SENDER_COUNT_MAX, Standing};
+use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
 use pyralog_primitives::{Amount, Nonce};
 
 use crate::fixtures::{
@@ -134,4 +136,24 @@ fn sender_with_long_queue_does_not_delay_others() {
     let order = candidates(&mut pool, BASE_FEE, block_space(1_000, 1 << 30));
     assert_eq!(order[0].id(), other.id());
     assert!(order.len() > 1);
+}
+
+#[test]
+fn sender_beyond_the_rate_limit_leaves_the_block_to_others() {
+    let (mut pool, ledger) = (pool(), MemoryAccounts::funded(9, 0));
+    let parameters = MembersParameters {
+        free_transactions_per_block: 2,
+        ..MembersParameters::default()
+    };
+    pool.set_config(&ChainConfig {
+        parameters: Parameters::default(),
+        membership: Some(Membership::new(MembershipParameters::Members(parameters))),
+        scheduled_upgrade: None,
+        active_upgrade: None,
+    });
+    let [first, second, _] =
+        [0, 1, 2].map(|nonce| must_admit(&mut pool, &ledger, draft(1, nonce).tip(9_000)));
+    let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(1_000));
+    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    assert_eq!(ids(&order), ids(&[first, second, other]));
 }

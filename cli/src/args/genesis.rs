@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
-use pyralog_genesis::{ChainId, ConsensusKind, PeerAddress, ValidatorName};
-use pyralog_primitives::{Address, Amount, PublicKey, Signature};
+use pyralog_genesis::{ChainId, ConsensusKind, MembershipKind, PeerAddress, ValidatorName};
+use pyralog_primitives::{Amount, BasisPoints, PublicKey, Signature};
 
-use super::PasswordSource;
+use super::{PasswordSource, enum_parser};
+use crate::account_ref::AccountRef;
 use crate::key_name::KeyName;
 
 #[derive(Debug, Subcommand)]
@@ -16,6 +16,7 @@ pub(crate) enum GenesisCommand {
     #[command(after_help = "\
 Examples:
   pyralog genesis new --chain-id my-net net.toml
+  pyralog genesis new --chain-id my-net --membership stake net.toml
   pyralog genesis new --chain-id dev-local --consensus solo | less")]
     New(NewGenesis),
     /// Validate a genesis document and list all its errors
@@ -35,7 +36,7 @@ Examples:
     /// Add an account with an initial balance
     #[command(after_help = "\
 Examples:
-  pyralog genesis add-account net.toml \"$(pyralog keys show alice --address)\" 5
+  pyralog genesis add-account net.toml alice 5
   pyralog genesis add-account net.toml pyr1… 0.25")]
     AddAccount(AddAccount),
     /// Add a validator to the initial validator set
@@ -49,6 +50,26 @@ Examples:
   pyralog genesis add-validator net.toml --name Bob --stake 1000 \\
       --public-key … --possession …")]
     AddValidator(AddValidator),
+    /// Write the entry of your validator, for whoever assembles the genesis document
+    #[command(after_help = "\
+The file contains no secret. Check your entry in the final document before you
+start a node from it.
+
+Examples:
+  pyralog genesis gentx bob.json --chain-id my-net --key validator --name Bob \\
+      --stake 1000 --operator operator")]
+    Gentx(WriteGentx),
+    /// Add the validators of files from `pyralog genesis gentx`
+    #[command(after_help = "\
+Examples:
+  pyralog genesis collect net.toml alice.json bob.json")]
+    Collect {
+        /// Genesis document
+        file: PathBuf,
+        /// Files of the validators
+        #[arg(required = true)]
+        gentx: Vec<PathBuf>,
+    },
     /// Add a bootstrap peer, which new nodes dial first
     #[command(after_help = "\
 Bootstrap peers do not change the genesis hash: add them at any time.
@@ -74,8 +95,11 @@ pub(crate) struct NewGenesis {
     #[arg(long, value_name = "ID")]
     pub(crate) chain_id: ChainId,
     /// Consensus engine of the network
-    #[arg(long, value_parser = consensus_parser(), default_value = "tendermint", value_name = "KIND")]
+    #[arg(long, value_parser = enum_parser(ConsensusKind::ALL, ConsensusKind::as_str), default_value = "tendermint", value_name = "KIND")]
     pub(crate) consensus: ConsensusKind,
+    /// Let the validators change: by vote of the members, or by stake [default: fixed validators]
+    #[arg(long, value_parser = enum_parser(MembershipKind::ALL, MembershipKind::as_str), value_name = "KIND")]
+    pub(crate) membership: Option<MembershipKind>,
     /// Genesis time, such as 2026-11-21T00:00:00Z [default: now]
     #[arg(long, value_name = "TIME")]
     pub(crate) time: Option<String>,
@@ -86,13 +110,30 @@ pub(crate) struct NewGenesis {
     pub(crate) force: bool,
 }
 
-fn consensus_parser() -> impl TypedValueParser<Value = ConsensusKind> {
-    PossibleValuesParser::new(ConsensusKind::ALL.map(ConsensusKind::as_str)).map(|text| {
-        ConsensusKind::ALL
-            .into_iter()
-            .find(|kind| kind.as_str() == text)
-            .expect("the parser admits only names of kinds")
-    })
+#[derive(Debug, Args)]
+pub(crate) struct WriteGentx {
+    /// Output file
+    pub(crate) file: PathBuf,
+    /// Chain id of the network
+    #[arg(long, value_name = "ID")]
+    pub(crate) chain_id: ChainId,
+    /// Name of the local consensus key
+    #[arg(long, value_name = "NAME")]
+    pub(crate) key: KeyName,
+    /// Display name of the validator
+    #[arg(long)]
+    pub(crate) name: ValidatorName,
+    /// Stake in tokens: one vote for each whole token
+    #[arg(long, value_name = "TOKENS")]
+    pub(crate) stake: Amount,
+    /// Account that manages the validator, in a network with a membership [default: the consensus key]
+    #[arg(long, value_name = "ACCOUNT")]
+    pub(crate) operator: Option<AccountRef>,
+    /// Part of the rewards that the operator keeps, in a network with staking
+    #[arg(long, default_value = "0%", value_name = "PERCENT")]
+    pub(crate) commission: BasisPoints,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
 }
 
 #[derive(Debug, Args)]
@@ -105,8 +146,8 @@ pub(crate) struct ReadGenesis {
 pub(crate) struct AddAccount {
     /// Genesis document; - reads standard input and writes standard output
     pub(crate) file: PathBuf,
-    /// Address of the account, pyr1…
-    pub(crate) address: Address,
+    /// Account: an address, or the name of a local key
+    pub(crate) account: AccountRef,
     /// Initial balance in tokens, such as 500 or 0.25
     #[arg(value_name = "TOKENS")]
     pub(crate) balance: Amount,

@@ -4,7 +4,9 @@ mod audit;
 mod cluster;
 mod db;
 mod events;
+mod evidence;
 mod genesis;
+mod gov;
 mod keys;
 mod mirror;
 mod peers;
@@ -12,11 +14,13 @@ mod proofs;
 mod queries;
 mod rows;
 mod sql;
+mod stake;
 mod transactions;
 mod validator;
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
@@ -27,9 +31,12 @@ pub(crate) use cluster::{
 };
 pub(crate) use db::{AuthMethod, CopyDatabase, DatabaseDir, DbCommand, ServeDatabase};
 pub(crate) use events::{FollowEvents, WaitApi};
+pub(crate) use evidence::EvidenceCommand;
 pub(crate) use genesis::{
     AddAccount, AddBootstrapPeer, AddValidator, FetchGenesis, GenesisCommand, NewGenesis,
+    WriteGentx,
 };
+pub(crate) use gov::{GovCommand, ProposeCommand};
 pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,
     ProvePossession, ShowKey, SignText, VerifyText,
@@ -46,6 +53,7 @@ pub(crate) use queries::{
 };
 pub(crate) use rows::ProveRow;
 pub(crate) use sql::RunSql;
+pub(crate) use stake::StakeCommand;
 pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction};
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
 
@@ -191,9 +199,18 @@ Examples:
     /// Verify proofs offline
     #[command(subcommand)]
     Light(LightCommand),
-    /// Manage a validator's key
+    /// Register and manage a validator
     #[command(subcommand)]
     Validator(ValidatorCommand),
+    /// Delegate tokens to validators
+    #[command(subcommand)]
+    Stake(StakeCommand),
+    /// Submit proposals and vote on them
+    #[command(subcommand)]
+    Gov(GovCommand),
+    /// Save, verify and report evidence of double-signing
+    #[command(subcommand)]
+    Evidence(EvidenceCommand),
     /// Serve, inspect, back up and restore databases
     #[command(subcommand)]
     Db(DbCommand),
@@ -240,6 +257,17 @@ pub(crate) struct PasswordSource {
     /// prompt on the terminal]
     #[arg(long, value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
+}
+
+/// Returns a parser for these values, by their names.
+fn enum_parser<T: Copy + Send + Sync + 'static, const N: usize>(
+    all: [T; N],
+    name: fn(T) -> &'static str,
+) -> impl TypedValueParser<Value = T> {
+    PossibleValuesParser::new(all.map(name)).map(move |text| {
+        let value = all.into_iter().find(|value| name(*value) == text);
+        value.expect("the parser admits only these names")
+    })
 }
 
 #[cfg(test)]

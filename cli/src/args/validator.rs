@@ -3,15 +3,115 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use pyralog_primitives::GenesisHash;
+use pyralog_primitives::staking::Moniker;
+use pyralog_primitives::{Amount, BasisPoints, GenesisHash};
 
+use super::{PasswordSource, SendOptions};
 use crate::account_ref::AccountRef;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ValidatorCommand {
+    /// Create a validator in a network with staking
+    #[command(after_help = "\
+The sender becomes the operator: it owns the stake, and receives the commission.
+Start the node with the consensus key first, and let it catch up.
+
+Examples:
+  pyralog validator create --key validator --name Erin --stake 1000 \\
+      --commission 5% --from operator --wait")]
+    Create(CreateValidator),
+    /// Change the name or the commission of a validator
+    #[command(after_help = "\
+Examples:
+  pyralog validator edit validator --commission 4% --from operator")]
+    Edit(EditValidator),
+    /// Make a jailed or inactive validator a candidate again
+    #[command(after_help = "\
+Examples:
+  pyralog validator unjail validator --from operator --wait")]
+    Unjail {
+        /// Validator: the name or the address of its consensus key
+        validator: AccountRef,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Show the status, stake and voting power of a validator
+    #[command(after_help = "\
+`pyralog query validators` lists the validator set.
+
+Examples:
+  pyralog validator status pyr1…")]
+    Status {
+        /// Validator: the name or the address of its consensus key
+        validator: AccountRef,
+    },
+    /// Sign a registration for joining a consortium
+    #[command(after_help = "\
+The file contains no secret. A member submits it with `pyralog gov propose`.
+
+Examples:
+  pyralog validator sign-registration erin.json --genesis net.toml \\
+      --key validator --name Erin --operator operator")]
+    SignRegistration(RegisterMember),
     /// Manage the slashing protection (signing guard) of validator keys
     #[command(subcommand)]
     Guard(GuardCommand),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CreateValidator {
+    /// Local consensus key, with which the node signs
+    #[arg(long, value_name = "NAME")]
+    pub(crate) key: AccountRef,
+    /// Read the password of the consensus key from FILE [default: --password-file]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key_password_file: Option<PathBuf>,
+    /// Display name: up to 32 printable ASCII characters
+    #[arg(long)]
+    pub(crate) name: Moniker,
+    /// Stake of the operator, in tokens
+    #[arg(long, value_name = "TOKENS")]
+    pub(crate) stake: Amount,
+    /// Part of the rewards that the operator keeps, such as 5%
+    #[arg(long, value_name = "PERCENT")]
+    pub(crate) commission: BasisPoints,
+    #[command(flatten)]
+    pub(crate) sending: SendOptions,
+}
+
+#[derive(Debug, Args)]
+#[command(group(clap::ArgGroup::new("change").args(["name", "commission"]).required(true).multiple(true)))]
+pub(crate) struct EditValidator {
+    /// Validator: the name or the address of its consensus key
+    pub(crate) validator: AccountRef,
+    /// New display name
+    #[arg(long)]
+    pub(crate) name: Option<Moniker>,
+    /// New commission, such as 5%
+    #[arg(long, value_name = "PERCENT")]
+    pub(crate) commission: Option<BasisPoints>,
+    #[command(flatten)]
+    pub(crate) sending: SendOptions,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RegisterMember {
+    /// Output file
+    pub(crate) file: PathBuf,
+    /// Genesis document of the network
+    #[arg(long, value_name = "FILE")]
+    pub(crate) genesis: PathBuf,
+    /// Local consensus key, with which the node signs
+    #[arg(long, value_name = "NAME")]
+    pub(crate) key: AccountRef,
+    /// Display name: up to 32 printable ASCII characters
+    #[arg(long)]
+    pub(crate) name: Moniker,
+    /// Account that proposes and votes for the member
+    #[arg(long, value_name = "ACCOUNT")]
+    pub(crate) operator: AccountRef,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
 }
 
 #[derive(Debug, Subcommand)]

@@ -1,5 +1,6 @@
 //! Describes the claim of a proof.
 
+use pyralog_api::state_json;
 use pyralog_genesis::format_time;
 use pyralog_primitives::Hash;
 use pyralog_primitives::chain_proof::Claim;
@@ -34,7 +35,7 @@ pub(super) fn to_json(claim: &Claim) -> Value {
         Claim::State { proof } => {
             let key = StateKey::decode(&proof.key).ok();
             let value = proof.value().map(|value| {
-                let known = key.as_ref().and_then(|key| value_json(key, value));
+                let known = key.as_ref().and_then(|key| state_json(key, value));
                 known.unwrap_or_else(|| json!(value_text(value)))
             });
             json!({ "key": key, "value": value })
@@ -192,26 +193,24 @@ fn subject_text(key: &StateKey) -> String {
         StateKey::Notarization { digest } => format!("document with the hash {digest}"),
         StateKey::Offence { offence } => format!("offence of {}", offence.validator),
         StateKey::MissedBlocks { validator } => format!("missed blocks of {validator}"),
-    }
-}
-
-/// Decodes a value by the type of its key, for JSON output; returns `None` if the bytes
-/// are invalid.
-fn value_json(key: &StateKey, value: &[u8]) -> Option<Value> {
-    fn json_of<T: Canonical + serde::Serialize>(value: &[u8]) -> Option<Value> {
-        T::decode(value).ok().map(|value| json!(value))
-    }
-    match key {
-        StateKey::Chain => json_of::<ChainState>(value),
-        StateKey::Account { .. } => json_of::<AccountState>(value),
-        StateKey::Namespace { .. } => json_of::<NamespaceState>(value),
-        StateKey::Journal { .. } => json_of::<JournalState>(value),
-        StateKey::Notarization { .. } => json_of::<NotarizationState>(value),
-        StateKey::Offence { .. } => json_of::<OffenceState>(value),
-        StateKey::MissedBlocks { .. } => json_of::<MissedBlocksState>(value),
-        StateKey::Entry { .. } | StateKey::JournalEntry { .. } | StateKey::JournalNode { .. } => {
-            None
+        StateKey::Config => "the parameters".to_owned(),
+        StateKey::ValidatorSets => "the validator sets".to_owned(),
+        StateKey::ValidatorSetTransition { index } => {
+            format!("change {index} of the validator set")
         }
+        StateKey::Candidates => "the candidates".to_owned(),
+        StateKey::Validator { validator } => format!("validator {validator}"),
+        StateKey::Delegator { delegator } => format!("delegations of {delegator}"),
+        StateKey::UnbondingQueue { index } => format!("position {index} of the unbonding queue"),
+        StateKey::Economy => "the supply".to_owned(),
+        StateKey::OpenProposals => "the open proposals".to_owned(),
+        StateKey::Proposal { proposal } => format!("proposal {proposal}"),
+        StateKey::Vote { proposal, voter } => format!("vote of {voter} on proposal {proposal}"),
+        StateKey::Tally {
+            proposal,
+            validator,
+        } => format!("tally of {validator} on proposal {proposal}"),
+        StateKey::Offenders => "the recent offenders".to_owned(),
     }
 }
 
@@ -266,5 +265,6 @@ fn value_rows(key: &StateKey, value: &[u8]) -> Option<Vec<Row>> {
         StateKey::Entry { .. } | StateKey::JournalEntry { .. } | StateKey::JournalNode { .. } => {
             vec![("value", value_text(value))]
         }
+        _ => vec![("value", state_json(key, value)?.to_string())],
     })
 }

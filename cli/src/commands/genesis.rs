@@ -56,6 +56,7 @@ fn build_document(args: &NewGenesis) -> Result<String, CliError> {
         chain_id: args.chain_id.clone(),
         time,
         consensus: args.consensus,
+        membership: args.membership,
     }))
 }
 

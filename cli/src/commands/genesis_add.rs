@@ -6,14 +6,16 @@
 use std::path::{Path, PathBuf};
 
 use pyralog_api::PyralogClient;
-use pyralog_genesis::document::{account_entry, validator_entry};
+use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
 use pyralog_genesis::{ChainId, Genesis, GenesisError, PeerAddress, Problem};
-use pyralog_primitives::{Address, Amount, PublicKey, SignBytes, Signature};
-use serde::Serialize;
+use pyralog_primitives::staking::Moniker;
+use pyralog_primitives::{Address, Amount, BasisPoints, PublicKey, SignBytes, Signature};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use toml_edit::{Array, DocumentMut, value};
 
-use crate::args::{AddAccount, AddBootstrapPeer, AddValidator};
+use super::json_file;
+use crate::args::{AddAccount, AddBootstrapPeer, AddValidator, WriteGentx};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::key_name::KeyName;
@@ -30,18 +32,23 @@ struct AccountView {
     balance: Amount,
 }
 
-pub(super) fn add_account(args: &AddAccount, console: &Console) -> Result<(), CliError> {
+pub(super) fn add_account(args: &AddAccount, context: &Context<'_>) -> Result<(), CliError> {
+    let console = context.console;
     let text = read_parsable(&args.file, console)?;
+    if args.account.development().is_some() {
+        args.account.check_chain(&parse_chain_id(&text)?)?;
+    }
+    let address = args.account.address(|| context.keyring())?;
     let added = DocumentChange {
         file: &args.file,
         before: &text,
-        after: append_entry(&text, &account_entry(&args.address, args.balance)),
+        after: append_entry(&text, &account_entry(&address, args.balance)),
     };
     let view = AccountView {
-        address: args.address,
+        address,
         balance: args.balance,
     };
-    let what = format!("account {} with {} tokens", args.address, args.balance);
+    let what = format!("account {} with {} tokens", address, args.balance);
     added.write(&what, &view, console)
 }
 
@@ -87,6 +94,87 @@ pub(super) fn add_validator(
     };
     let what = format!("validator '{}' with {} tokens", args.name, args.stake);
     addition.write(&what, &view, console)
+}
+
+/// Entry of a validator, as its operator sends it.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Gentx {
+    name: Moniker,
+    public_key: PublicKey,
+    stake: Amount,
+    possession: Signature,
+    operator: Option<Address>,
+    commission: BasisPoints,
+}
+
+pub(super) fn write_gentx(args: &WriteGentx, context: &Context<'_>) -> Result<(), CliError> {
+    let (console, password_file) = (context.console, args.password.password_file.as_ref());
+    args.operator
+        .iter()
+        .try_for_each(|account| account.check_chain(&args.chain_id))?;
+    let operator = args
+        .operator
+        .as_ref()
+        .map(|account| account.address(|| context.keyring()));
+    let operator = operator.transpose()?;
+    let (public_key, possession) = prove_possession(
+        &args.key,
+        &args.chain_id,
+        password_file,
+        &context.keyring()?,
+        console,
+    )?;
+    let gentx = Gentx {
+        name: args
+            .name
+            .as_str()
+            .parse()
+            .expect("both names have the same rule"),
+        public_key,
+        stake: args.stake,
+        possession,
+        operator,
+        commission: args.commission,
+    };
+    json_file::write(&args.file, &gentx, console)
+}
+
+pub(super) fn collect(file: &Path, paths: &[PathBuf], console: &Console) -> Result<(), CliError> {
+    let before = read_parsable(file, console)?;
+    let (mut after, mut added) = (before.clone(), Vec::new());
+    for path in paths {
+        let gentx: Gentx = json_file::read(path, "pyralog genesis gentx", console)?;
+        let name = gentx
+            .name
+            .as_str()
+            .parse()
+            .expect("both names have the same rule");
+        let entry = validator_entry(&name, &gentx.public_key, gentx.stake, &gentx.possession);
+        after = append_entry(
+            &after,
+            &(entry + &operator_lines(gentx.operator, gentx.commission)),
+        );
+        added.push(gentx);
+    }
+    let lines = added.iter().map(|one| {
+        // Nothing signs these two, so the reader must see them.
+        let (operator, commission) = (
+            one.operator.unwrap_or(one.public_key.address()),
+            one.commission,
+        );
+        format!(
+            "validator '{}' with {} tokens, commission {commission},\n      operator {operator}",
+            one.name, one.stake
+        )
+    });
+    let what = lines.collect::<Vec<_>>().join(",\n      ");
+    DocumentChange {
+        file,
+        before: &before,
+        after,
+    }
+    .write(&what, &added, console)
 }
 
 pub(super) fn add_peer(args: &AddBootstrapPeer, context: &Context<'_>) -> Result<(), CliError> {

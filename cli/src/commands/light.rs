@@ -1,10 +1,9 @@
 //! `pyralog light verify`: verifies a proof offline.
 
 use pyralog_genesis::{Genesis, format_time};
-use pyralog_primitives::certificate::{Certificate, Signers};
+use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, TimestampMs, VotingPower};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
@@ -162,7 +161,11 @@ fn verify_proof(
 }
 
 fn proved_view<'a>(proof: &ChainProof, height: Height, genesis: &'a Genesis) -> ProvedView<'a> {
-    let set = genesis.validator_set();
+    let set = proof
+        .validator_set_proof
+        .as_ref()
+        .map(|proof| proof.validators.clone());
+    let set = set.unwrap_or_else(|| genesis.validator_set());
     let signed_by = signer_views(&proof.certificate, &set, genesis);
     let header = &proof.header;
     ProvedView {
@@ -190,31 +193,18 @@ fn signer_views<'a>(
     set: &ValidatorSet,
     genesis: &'a Genesis,
 ) -> Vec<SignerView<'a>> {
-    let signed = |index: usize| match certificate {
-        Certificate::Solo { .. } => true,
-        Certificate::Quorum { signers, .. } => has_signed(signers, index),
-    };
-    let members = set.iter().enumerate().filter(|(index, _)| signed(*index));
-    let view = |(_, member): (usize, &Validator)| {
+    let signers = certificate.signatures(set).into_iter().flatten();
+    let members = signers.filter_map(|(key, _)| set.member(&key.address()));
+    let view = |member: &Validator| {
         let mut all = genesis.validators().iter();
         let named = all.find(|validator| validator.public_key == member.key);
         SignerView {
-            name: named.map_or("", |validator| validator.name.as_str()),
+            name: named.map_or("joined later", |validator| validator.name.as_str()),
             address: member.key.address(),
             power: member.power,
         }
     };
     members.map(view).collect()
-}
-
-/// Reports whether a bitmap contains the validator at an index. The text is the bitmap in
-/// hex; the first validator is the lowest bit of the first byte.
-fn has_signed(signers: &Signers, index: usize) -> bool {
-    let text = serde_json::to_value(signers).ok();
-    let digits = text.as_ref().and_then(Value::as_str);
-    let bitmap = digits.and_then(|digits| decode_hex(digits).ok());
-    let byte = bitmap.and_then(|bitmap| bitmap.get(index / 8).copied());
-    byte.is_some_and(|byte| byte >> (index % 8) & 1 == 1)
 }
 
 fn proof_text(claim: &Claim, view: &ProvedView<'_>) -> String {

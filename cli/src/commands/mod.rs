@@ -6,13 +6,17 @@ mod cluster;
 mod db;
 mod document_digest;
 mod events;
+pub(crate) mod evidence;
 mod fetch;
 mod genesis;
 mod genesis_add;
+mod gov;
 mod guard;
+mod json_file;
 mod key_view;
 mod keys;
 mod light;
+mod membership_state;
 mod mirror;
 pub(crate) mod monitor;
 mod peers;
@@ -22,10 +26,12 @@ mod rows;
 mod secrets;
 mod serve;
 mod sql;
+mod stake;
 mod status;
 mod timestamps;
 mod transactions;
 mod tree_heads;
+mod validator;
 mod witnesses;
 
 use clap::CommandFactory;
@@ -33,7 +39,6 @@ use clap_complete::Shell;
 
 use crate::args::{
     Args, Command, DemoCommand, GenesisCommand, KeysCommand, LightCommand, ProofCommand,
-    ValidatorCommand,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -63,7 +68,10 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Mirror(args) => mirror::run(args, context)?,
         Command::Light(LightCommand::Verify(args)) => light::verify(args, console)?,
         Command::Light(LightCommand::TreeHeads(args)) => return tree_heads::compare(args, console),
-        Command::Validator(ValidatorCommand::Guard(verb)) => guard::run(verb, context)?,
+        Command::Validator(verb) => validator::run(verb, context)?,
+        Command::Stake(verb) => stake::run(verb, context)?,
+        Command::Gov(verb) => gov::run(verb, context)?,
+        Command::Evidence(verb) => evidence::run(verb, context)?,
         Command::Db(verb) => db::run(verb, context)?,
         Command::Cluster(verb) => return cluster::run(verb, console),
         Command::Sql(args) => return sql::run(args, context),
@@ -81,10 +89,12 @@ fn run_genesis(verb: &GenesisCommand, context: &Context<'_>) -> Result<(), CliEr
         GenesisCommand::New(args) => genesis::new(args, console),
         GenesisCommand::Validate(args) => genesis::validate(&args.file, console),
         GenesisCommand::Hash(args) => genesis::hash(&args.file, console),
-        GenesisCommand::AddAccount(args) => genesis_add::add_account(args, console),
+        GenesisCommand::AddAccount(args) => genesis_add::add_account(args, context),
         GenesisCommand::AddValidator(args) => {
             genesis_add::add_validator(args, || context.keyring(), console)
         }
+        GenesisCommand::Gentx(args) => genesis_add::write_gentx(args, context),
+        GenesisCommand::Collect { file, gentx } => genesis_add::collect(file, gentx, console),
         GenesisCommand::AddPeer(args) => genesis_add::add_peer(args, context),
         GenesisCommand::Fetch(args) => fetch::genesis(args, context),
     }

@@ -60,7 +60,7 @@ fn require_value<'a>(view: &'a StateView, what: &str) -> Result<&'a [u8], CliErr
     })
 }
 
-fn decode_value<T: Canonical>(bytes: &[u8], what: &str) -> Result<T, CliError> {
+pub(super) fn decode_value<T: Canonical>(bytes: &[u8], what: &str) -> Result<T, CliError> {
     T::decode(bytes).map_err(|problem| CliError::InvalidResponse {
         what: what.to_owned(),
         problem,

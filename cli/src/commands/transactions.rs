@@ -168,7 +168,8 @@ struct SentView<'a> {
     status: Option<&'a TransactionStatus>,
 }
 
-fn send(
+/// Simulates, signs and submits a transaction with one action. `to` receives tokens or rights.
+pub(super) fn send(
     action: Action,
     to: Option<&AccountRef>,
     sending: &SendOptions,

@@ -36,6 +36,52 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "entry_count_mismatch" => "`pyralog query journal NAME` shows the number of entries",
         "wrong_journal_type" => "`pyralog query journal NAME` shows who may write",
         "already_notarized" => "`pyralog query notarization DIGEST` shows when and by whom",
+        "balance_below_deposit"
+        | "unsupported_action"
+        | "below_delegation_min"
+        | "commission_too_low"
+        | "commission_raised_too_fast"
+        | "self_stake_too_low"
+        | "expired_evidence"
+        | "unknown_parameter"
+        | "immutable_parameter"
+        | "parameter_out_of_bounds"
+        | "parameter_inconsistent"
+        | "no_upgrade" => "`pyralog gov parameters` shows the rules",
+        "unknown_validator" | "last_member" | "too_many_members" => {
+            "`pyralog query validators` lists the set"
+        }
+        "not_operator"
+        | "validator_tombstoned"
+        | "not_jailed"
+        | "still_jailed"
+        | "validator_exists"
+        | "validator_diluted"
+        | "duplicate_evidence"
+        | "accused_not_validator"
+        | "not_member"
+        | "operator_exists" => "`pyralog validator status VALIDATOR` shows its status and operator",
+        "too_many_delegations"
+        | "too_many_unbondings"
+        | "no_delegation"
+        | "amount_exceeds_delegation"
+        | "redelegation_pending"
+        | "no_stake" => "`pyralog stake show ACCOUNT` lists its stake",
+        "remainder_too_small" => "pass --all",
+        "redelegation_to_source" => "choose another destination",
+        "invalid_registration" => {
+            "write it again with `pyralog validator sign-registration` and the genesis document of this network"
+        }
+        "too_many_candidates" => "each election makes room",
+        "invalid_evidence_signature" | "evidence_without_conflict" => {
+            "`pyralog evidence verify` checks it"
+        }
+        "too_many_proposals" | "unknown_proposal" | "voting_closed" => {
+            "`pyralog gov list` lists the open proposals"
+        }
+        "treasury_too_low" => "the table chain.supply has the treasury",
+        "upgrade_height_passed" => "`pyralog status` shows the current height",
+        "invalid_power" => "pass another --power",
         "too_large" => "store the data elsewhere and notarize its hash",
         "fee_too_low" => "pass a higher --fee-max, or omit it",
         "tip_above_fee" => "raise --fee-max, which includes the tip",

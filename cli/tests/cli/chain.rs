@@ -53,6 +53,7 @@ impl Chain {
             chain_id: chain_id.parse().unwrap(),
             time: parse_time("2026-11-21T00:00:00Z").unwrap(),
             consensus: kind,
+            membership: None,
         });
         document.push_str(&account_entry(&account(), Amount::from_tokens(5)));
         for number in 0..validators {

@@ -5,7 +5,8 @@
 //! unchanged. So the entries of a namespace are adjacent and sorted by key, and a write
 //! set, which is sorted by key, is also sorted by row.
 //!
-//! Invariant: each key has one row, and rows sort like their keys, except for offences.
+//! Invariant: each key has one row, and rows sort like their keys, except for offences and
+//! for keys that contain a number other than the index of a journal entry.
 
 use pyralog_primitives::action::Key;
 use pyralog_primitives::action::Name;
@@ -23,6 +24,10 @@ const JOURNAL: u8 = 4;
 const JOURNAL_ENTRY: u8 = 5;
 const NOTARIZATION: u8 = 7;
 const MISSED_BLOCKS: u8 = 9;
+const VALIDATOR: u8 = 14;
+const DELEGATOR: u8 = 15;
+const PROPOSAL: u8 = 19;
+const VOTE: u8 = 20;
 /// Separator after a name.
 const END_OF_NAME: u8 = 0;
 
@@ -39,6 +44,14 @@ pub enum StateKind {
     Notarization,
     /// Missed blocks of validators.
     MissedBlocks,
+    /// Registered validators.
+    Validator,
+    /// Delegations of accounts.
+    Delegator,
+    /// Governance proposals.
+    Proposal,
+    /// Votes on proposals.
+    Vote,
 }
 
 impl StateKind {
@@ -48,13 +61,21 @@ impl StateKind {
             Self::Account => ACCOUNT,
             Self::Notarization => NOTARIZATION,
             Self::MissedBlocks => MISSED_BLOCKS,
+            Self::Validator => VALIDATOR,
+            Self::Delegator => DELEGATOR,
+            Self::Proposal => PROPOSAL,
+            Self::Vote => VOTE,
         }]
     }
 
     /// Returns the length of the rows.
     pub(crate) fn row_bytes(self) -> usize {
         1 + match self {
-            Self::Account | Self::MissedBlocks => Address::BYTES,
+            Self::Account | Self::MissedBlocks | Self::Validator | Self::Delegator => {
+                Address::BYTES
+            }
+            Self::Proposal => size_of::<u64>(),
+            Self::Vote => size_of::<u64>() + Address::BYTES,
             Self::Notarization => Hash::BYTES,
         }
     }
@@ -224,6 +245,36 @@ mod tests {
     fn first_byte_is_the_variant_index() {
         for key in samples() {
             assert_eq!(row(&key)[0], key.encode()[0]);
+        }
+    }
+
+    #[test]
+    fn governance_and_staking_rows_have_the_prefix_and_length_of_their_kind() {
+        let (address, proposal) = (
+            Address::new([1; 20]),
+            pyralog_primitives::ProposalId::new(1),
+        );
+        for (kind, key) in [
+            (
+                StateKind::Validator,
+                StateKey::Validator { validator: address },
+            ),
+            (
+                StateKind::Delegator,
+                StateKey::Delegator { delegator: address },
+            ),
+            (StateKind::Proposal, StateKey::Proposal { proposal }),
+            (
+                StateKind::Vote,
+                StateKey::Vote {
+                    proposal,
+                    voter: address,
+                },
+            ),
+        ] {
+            let row = row(&key);
+            assert!(row.starts_with(&kind.prefix()), "{key:?}");
+            assert_eq!(row.len(), kind.row_bytes(), "{key:?}");
         }
     }
 

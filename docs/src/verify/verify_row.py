@@ -234,23 +234,49 @@ def read_validators(document):
     return sorted(members, key=lambda member: address(member[0]))
 
 
+def read_header(reader):
+    """Reads a header and its certificate."""
+    start = reader.at
+    check(reader.number(1) == 0, "unknown version of a header")
+    header = {"genesis": reader.hash(), "height": reader.number(8), "time": reader.number(8)}
+    reader.take(32 + 20 + 3 * 32)
+    for name in "state", "receipts", "validators", "next_validators", "parameters":
+        header[name] = reader.hash()
+    check(reader.number(1) == 0, "unknown seal of a header")
+    block = chain_hash("header", reader.data[start : reader.at])
+    kind, signed_height = reader.number(1), reader.number(8)
+    check(kind <= 1, "unknown kind of certificate")
+    check(signed_height == header["height"], "the certificate is for another height")
+    round_number = reader.take(4) if kind else bytes(4)
+    check(reader.hash() == block, "the certificate is for another block")
+    vote = b"pyralog vote v1\0" + header["genesis"] + bytes([2 if kind else 0])
+    header["vote"] = vote + number(8, signed_height) + round_number + b"\1" + block
+    header["bitmap"] = reader.bytes() if kind else None
+    header["signatures"] = reader.list(lambda reader: reader.take(64)) if kind else [reader.take(64)]
+    return header
+
+
+def read_set(reader):
+    members = reader.list(lambda reader: (reader.take(32), reader.number(8)))
+    addresses = [address(key) for key, _ in members]
+    check(members and addresses == sorted(set(addresses)), "a validator set is invalid")
+    return members
+
+
+def set_root(validators):
+    return whole_root([key + number(8, power) for key, power in validators])
+
+
 def read_anchor(reader, validators):
     """Verifies the proof of a journal's state, and returns this state."""
-    check(reader.take(8) == b"PYRPRF\1\0", "an anchor is not a proof file of version 1")
+    magic, version = reader.take(6), reader.number(2)
+    check(magic == b"PYRPRF" and version in (1, 2), "an anchor is not a proof file of version 1 or 2")
     check(reader.number(1) == 0, "an anchor is not about the state")
     key = reader.bytes()
     check(reader.number(1) == 0, "an anchor shows no value")
     value, siblings = reader.bytes(), reader.list(Reader.hash)
-    start = reader.at
-    check(reader.number(1) == 0, "unknown version of a header")
-    genesis, height, time = reader.hash(), reader.number(8), reader.number(8)
-    reader.take(32 + 20 + 3 * 32)
-    state_root = reader.hash()
-    reader.hash()
-    validators_root = reader.hash()
-    reader.take(2 * 32)
-    check(reader.number(1) == 0, "unknown seal of a header")
-    block = chain_hash("header", reader.data[start : reader.at])
+    header = read_header(reader)
+    genesis, height, time, state_root = (header[name] for name in ("genesis", "height", "time", "state"))
 
     place = chain_hash("state key", key)
     node = chain_hash("state leaf", place + chain_hash("state value", value))
@@ -260,9 +286,17 @@ def read_anchor(reader, validators):
         node = chain_hash("state node", b"".join(pair))
     check(node == state_root, "the journal is not in the state of the block")
 
-    members = [key + number(8, power) for key, power in validators]
-    check(whole_root(members) == validators_root, "the block has other validators than the genesis document")
-    verify_certificate(reader, genesis, height, block, validators)
+    trusted, last_height = validators, -1
+    if version == 2:
+        read_transition = lambda reader: (read_header(reader), read_set(reader), read_set(reader))
+        for earlier, signers, successors in reader.list(read_transition):
+            check(earlier["genesis"] == genesis, "a change of validators is of another network")
+            check(last_height < earlier["height"] < height, "the changes of validators are not in order")
+            check(set_root(successors) == earlier["next_validators"], "a block names other successors")
+            verify_certificate(earlier, signers, trusted)
+            trusted, last_height = successors, earlier["height"]
+        validators = read_set(reader)
+    verify_certificate(header, validators, trusted)
 
     name = Reader(key)
     check(name.number(1) == 4, "an anchor is not about a journal")
@@ -282,26 +316,21 @@ def read_anchor(reader, validators):
     }
 
 
-def verify_certificate(reader, genesis, height, block, validators):
-    kind, signed_height = reader.number(1), reader.number(8)
-    check(signed_height == height, "the certificate is for another height")
-    round_number = reader.take(4) if kind else bytes(4)
-    check(reader.hash() == block, "the certificate is for another block")
-    vote = b"pyralog vote v1\0" + genesis + bytes([2 if kind else 0])
-    vote += number(8, height) + round_number + b"\1" + block
-    if kind == 0:
+def verify_certificate(header, validators, trusted):
+    """Checks that the signers of a header are a quorum of its validators, and of the trusted ones."""
+    check(set_root(validators) == header["validators"], "the block has other validators than the genesis document")
+    bitmap, signatures = header["bitmap"], header["signatures"]
+    if bitmap is None:
         check(len(validators) == 1, "one signature is not enough")
-        check(is_signature(validators[0][0], vote, reader.take(64)), "the signature of the validator is invalid")
-        return
-    check(kind == 1, "unknown kind of certificate")
-    bitmap, count = reader.bytes(), reader.number(4)
+        bitmap = b"\1"
     check(len(bitmap) == (len(validators) + 7) // 8, "the bitmap does not fit the validators")
-    signers = [member for index, member in enumerate(validators) if bitmap[index // 8] >> index % 8 & 1]
-    check(count == len(signers) == sum(byte.bit_count() for byte in bitmap), "wrong number of signatures")
-    for key, _ in signers:
-        check(is_signature(key, vote, reader.take(64)), "the signature of a validator is invalid")
-    signed, total = (sum(power for _, power in members) for members in (signers, validators))
-    check(3 * signed > 2 * total, "validators with too little power have signed")
+    signers = [key for index, (key, _) in enumerate(validators) if bitmap[index // 8] >> index % 8 & 1]
+    check(len(signatures) == len(signers) == sum(byte.bit_count() for byte in bitmap), "wrong number of signatures")
+    for key, signature in zip(signers, signatures):
+        check(is_signature(key, header["vote"], signature), "the signature of a validator is invalid")
+    for members in validators, trusted:
+        signed = sum(power for key, power in members if key in signers)
+        check(3 * signed > 2 * sum(power for _, power in members), "validators with too little power have signed")
 
 
 # Rows.

@@ -1,20 +1,22 @@
 //! Reads the fields of a document.
 
-use pyralog_primitives::amount::AmountError;
+use pyralog_primitives::action::Name;
 use pyralog_primitives::text::HexError;
-use pyralog_primitives::{Address, AddressError, Amount, TimestampMs};
+use pyralog_primitives::{Address, AddressError, BasisPoints, ParameterValue, TimestampMs};
 use toml::de::DeValue;
 
-use super::section::{Key, Section, as_text, wrong_type};
+use super::section::{Key, Section, as_text, read_number, wrong_type};
 use super::source::Document;
 use crate::collector::ErrorCollector;
 use crate::consensus::ConsensusKind;
-use crate::draft::{AccountDraft, ConsensusDraft, GenesisDraft, ValidatorDraft};
+use crate::draft::{AccountDraft, ConsensusDraft, GenesisDraft, MembershipDraft, ValidatorDraft};
 use crate::encoding::FORMAT;
 use crate::limits::{Limit, PARAMETER_LIMITS};
+use crate::membership::{MembershipKind, ParameterRange};
 use crate::names::{ChainId, ValidatorName};
 use crate::peer::PeerAddress;
 use crate::problem::Problem;
+use crate::quantity::{parse_amount, parse_percentage};
 use crate::time::parse_time;
 
 macro_rules! keys {
@@ -38,6 +40,11 @@ keys! {
     PUBLIC_KEY: "public_key" = "public_key = \"64 hex digits\"";
     STAKE: "stake" = "stake = \"100\"";
     POSSESSION: "possession" = "possession = \"128 hex digits\"";
+    OPERATOR: "operator" = "operator = \"pyr1…\"";
+    COMMISSION: "commission" = "commission = \"5%\"";
+    MEMBERSHIP: "membership" = "[membership] and below it kind = \"stake\"";
+    MEMBERSHIP_KIND: "kind" = "kind = \"stake\"";
+    BOUNDS: "bounds" = "[bounds]";
     NETWORK: "network" = "[network]";
     BOOTSTRAP: "bootstrap" = "bootstrap = [\"KEY@203.0.113.7:26656\"]";
 }
@@ -79,6 +86,8 @@ pub(crate) fn read_draft(
         ACCOUNTS,
         VALIDATORS,
         NETWORK,
+        MEMBERSHIP,
+        BOUNDS,
     ];
     root.check_keys(&known.map(|key| key.name), report);
     let accounts = root.items(ACCOUNTS, report);
@@ -88,6 +97,7 @@ pub(crate) fn read_draft(
         time: read_time(document, &root, report),
         consensus: read_consensus(&root, report),
         parameters: read_parameters(&root, report),
+        membership: read_membership(&root, report),
         accounts: accounts
             .into_iter()
             .map(|item| read_account(item, report))
@@ -172,6 +182,61 @@ fn read_parameters(
         .map(|limit| section.number(limit, report))
 }
 
+/// Reads the sections `[membership]` and `[bounds]`. Returns `None` if there are none.
+fn read_membership(root: &Section<'_>, report: &mut ErrorCollector<'_>) -> Option<MembershipDraft> {
+    if root.get(BOUNDS.name).is_some() {
+        root.required(MEMBERSHIP, report)?;
+    }
+    let section = root.table(MEMBERSHIP, report)?;
+    let parse_kind = |text: &str| {
+        let mut kinds = MembershipKind::ALL.into_iter();
+        let kind = kinds.find(|kind| kind.as_str() == text);
+        kind.ok_or(Problem::UnknownMembership)
+    };
+    let kind = section.parsed(MEMBERSHIP_KIND, parse_kind, report)?;
+    let keys = kind.limits().iter().map(|limit| limit.key);
+    let known: Vec<&str> = keys.chain([MEMBERSHIP_KIND.name]).collect();
+    section.check_keys(&known, report);
+    let limits = kind.limits().iter();
+    let numbers = limits.map(|limit| section.number(limit, report)).collect();
+    let bounds = root.table(BOUNDS, report);
+    let bounds = bounds.map(|section| read_bounds(&section, kind, report));
+    Some(MembershipDraft {
+        kind,
+        numbers,
+        bounds: bounds.unwrap_or_default(),
+    })
+}
+
+fn read_bounds(
+    section: &Section<'_>,
+    kind: MembershipKind,
+    report: &mut ErrorCollector<'_>,
+) -> Vec<ParameterRange> {
+    let known: Vec<&str> = kind.all_limits().map(|limit| limit.key).collect();
+    section.check_keys(&known, report);
+    let mut bounds = Vec::new();
+    for limit in kind.all_limits() {
+        let Some(value) = section.get(limit.key) else {
+            continue;
+        };
+        let read = || {
+            let ends = value.get_ref().as_array().map(AsRef::as_ref);
+            let Some([min, max]): Option<&[toml::Spanned<DeValue<'_>>]> = ends else {
+                return Err(Problem::BoundForm);
+            };
+            Ok(ParameterRange {
+                name: Name::from_static(limit.key),
+                min: ParameterValue::new(read_number(limit.unit, min.get_ref())?),
+                max: ParameterValue::new(read_number(limit.unit, max.get_ref())?),
+            })
+        };
+        bounds.extend(report.check_result(&section.field_path(limit.key), read()));
+    }
+    bounds.sort_by(|one, other| one.name.cmp(&other.name));
+    bounds
+}
+
 fn read_account(section: Option<Section<'_>>, report: &mut ErrorCollector<'_>) -> AccountDraft {
     let Some(section) = section else {
         return AccountDraft::default();
@@ -187,13 +252,20 @@ fn read_validator(section: Option<Section<'_>>, report: &mut ErrorCollector<'_>)
     let Some(section) = section else {
         return ValidatorDraft::default();
     };
-    let known = [NAME, PUBLIC_KEY, STAKE, POSSESSION].map(|key| key.name);
+    let known = [NAME, PUBLIC_KEY, STAKE, POSSESSION, OPERATOR, COMMISSION].map(|key| key.name);
     section.check_keys(&known, report);
     ValidatorDraft {
         name: section.parsed(NAME, str::parse::<ValidatorName>, report),
         public_key: section.parsed(PUBLIC_KEY, parse_hex, report),
         stake: section.parsed(STAKE, parse_amount, report),
         possession: section.parsed(POSSESSION, parse_hex, report),
+        operator: section
+            .get(OPERATOR.name)
+            .and_then(|_| section.parsed(OPERATOR, parse_address, report)),
+        commission: section
+            .get(COMMISSION.name)
+            .and_then(|_| section.parsed(COMMISSION, parse_percentage, report))
+            .unwrap_or(BasisPoints::ZERO),
     }
 }
 
@@ -217,14 +289,6 @@ fn parse_address(text: &str) -> Result<Address, Problem> {
         AddressError::WrongPrefix { .. } => Problem::AddressForeign,
         AddressError::UpperCase { .. } => Problem::AddressUpperCase,
         AddressError::Length { bytes, .. } => Problem::AddressLength { bytes },
-    })
-}
-
-fn parse_amount(text: &str) -> Result<Amount, Problem> {
-    text.parse().map_err(|error| match error {
-        AmountError::NotAnAmount(_) => Problem::AmountForm,
-        AmountError::TooManyDecimals(_) => Problem::AmountTooFine,
-        AmountError::TooLarge(_) => Problem::AmountTooLarge,
     })
 }
 

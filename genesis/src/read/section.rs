@@ -184,14 +184,18 @@ impl<'t> Section<'t> {
     }
 }
 
-fn read_number(unit: Unit, value: &DeValue<'_>) -> Result<u128, Problem> {
+pub(crate) fn read_number(unit: Unit, value: &DeValue<'_>) -> Result<u128, Problem> {
     let example = match unit {
         Unit::Bytes => "\"64KiB\" or 65536",
         Unit::Milliseconds => "\"500ms\"",
         Unit::Plain => "1000",
+        Unit::Period => "\"2d\"",
+        Unit::Tokens => "\"1000.5\"",
+        Unit::Percent => "\"5%\"",
     };
     match (unit, value) {
         (Unit::Milliseconds, DeValue::String(_)) => parse_duration(as_text(value, example)?),
+        (Unit::Period | Unit::Tokens | Unit::Percent, _) => unit.parse(as_text(value, example)?),
         (Unit::Bytes, DeValue::String(_)) => parse_size(as_text(value, example)?),
         (Unit::Bytes | Unit::Plain, DeValue::Integer(integer)) => read_integer(integer),
         _ => Err(wrong_type(example, value)),

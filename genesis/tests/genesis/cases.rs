@@ -1,8 +1,11 @@
 //! Table of document errors, each a minimal change of the full document.
 
 use pyralog_genesis::GENESIS_BYTES_MAX;
+use pyralog_primitives::Amount;
 
-use crate::support::{CHAIN, address, edited, full_document, possession, secret};
+use crate::support::{
+    CHAIN, address, edited, full_document, possession, secret, validator, validator_toml,
+};
 
 /// Change of a valid document, and the one error that it causes.
 #[derive(Debug)]
@@ -73,6 +76,7 @@ pub(crate) fn all_cases() -> Vec<Case> {
         header_cases(),
         time_cases(),
         consensus_cases(),
+        membership_cases(),
         parameter_cases(),
         account_cases(),
         validator_name_cases(),
@@ -508,4 +512,89 @@ fn peer_cases() -> Vec<Case> {
         .at_line("seed.example.org"),
     ]);
     found
+}
+
+fn membership_cases() -> Vec<Case> {
+    const STAKE: &str = "[membership]\nkind = \"stake\"\nself_stake_min = \"1\"\n";
+    // Puts lines before the section `[network]`. The error is in the last of them.
+    let section = |variant, field, lines: &str| {
+        case(variant, field, "[network]", &format!("{lines}\n[network]"))
+            .at_line(lines.lines().next_back().unwrap())
+    };
+    let stake = |variant, field, line: &str| section(variant, field, &format!("{STAKE}{line}"));
+    let bound = |variant, field, line: &str| stake(variant, field, &format!("[bounds]\n{line}"));
+    let bob = "name = \"bob\"";
+    let operator = format!("operator = \"{}\"", address(1));
+    let with_operator = format!("{bob}\n{operator}");
+    let timing = "\"tendermint\"\ntimeout_propose = \"2s\"\ntimeout_vote = \"900ms\"\ntimeout_step = \"400ms\"\nempty_block_interval = \"10s\"";
+    let bob_entry = validator_toml(&validator(CHAIN, "bob", 2, Amount::from_tokens(50)));
+    vec![
+        section(
+            "UnknownMembership",
+            "membership.kind",
+            "[membership]\nkind = \"club\"",
+        ),
+        section(
+            "UnknownKey",
+            "membership.quorum",
+            "[membership]\nkind = \"members\"\nquorum = \"5%\"",
+        ),
+        section("SoloWithMembership", "membership", STAKE)
+            .with_change(timing, "\"solo\"")
+            .with_change(&bob_entry, "")
+            .at_line("[membership]"),
+        section("SupplyAboveMax", "membership", STAKE)
+            .with_change("\"1000.5\"", "\"1000000000000000\"")
+            .at_line("[membership]"),
+        stake("PercentageForm", "membership.quorum", "quorum = \"5\""),
+        stake("AboveMax", "membership.quorum", "quorum = \"91%\""),
+        stake(
+            "PeriodForm",
+            "membership.jail_duration",
+            "jail_duration = \"1w\"",
+        ),
+        stake(
+            "UnbondingWithinVote",
+            "membership.unbonding_time",
+            "unbonding_time = \"7d\"",
+        ),
+        stake(
+            "InflationAboveMax",
+            "membership.inflation_min",
+            "inflation_min = \"9%\"",
+        ),
+        section(
+            "StakeBelowMin",
+            "validators[1].stake",
+            &STAKE.replace("\"1\"", "\"51\""),
+        )
+        .at_line("stake = \"50\""),
+        bound("BoundForm", "bounds.quorum", "quorum = \"5%\""),
+        bound(
+            "BoundExcludesValue",
+            "bounds.quorum",
+            "quorum = [\"40%\", \"50%\"]",
+        ),
+        bound("BelowMin", "bounds.quorum", "quorum = [\"0%\", \"50%\"]"),
+        bound(
+            "InvalidBound",
+            "bounds.epoch_blocks",
+            "epoch_blocks = [10, 2000]",
+        ),
+        case(
+            "NeedsMembership",
+            "validators[1].operator",
+            bob,
+            &with_operator,
+        ),
+        case(
+            "NeedsMembership",
+            "validators[1].commission",
+            bob,
+            &format!("{bob}\ncommission = \"1%\""),
+        ),
+        section("DuplicateOperator", "validators[1].operator", STAKE)
+            .with_change(bob, &with_operator)
+            .at_line(&operator),
+    ]
 }

@@ -14,6 +14,7 @@ fn parts() -> GenesisParts {
         time: TimestampMs::new(1_795_219_200_000),
         consensus: Consensus::with_defaults(ConsensusKind::Tendermint),
         parameters: Parameters::default(),
+        membership: None,
         accounts: vec![Account {
             address: address(11),
             balance: Amount::from_tokens(5),
@@ -181,7 +182,7 @@ fn borsh_bytes<T: borsh::BorshSerialize>(value: &T) -> Vec<u8> {
 fn other_formats_and_lengths_are_rejected() {
     let bytes = full_genesis().encode();
     assert_eq!(Genesis::decode(&bytes), Ok(full_genesis()));
-    let other = [&[2], &bytes[1..]].concat();
+    let other = [&[3], &bytes[1..]].concat();
     assert!(matches!(
         Genesis::decode(&other),
         Err(DecodeError::OutOfBounds(_))

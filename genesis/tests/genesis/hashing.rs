@@ -76,6 +76,7 @@ impl Writer<'_> {
                 chain_id: self.genesis.chain_id().clone(),
                 time: self.genesis.time(),
                 consensus: ConsensusKind::Solo,
+                membership: None,
             });
         let start = text.find("time = \"").unwrap() + 8;
         let mut time = text[start..].split('"').next().unwrap().to_owned();
@@ -213,6 +214,7 @@ prop_compose! {
             time: TimestampMs::new(time),
             consensus,
             parameters,
+membership: None,
             accounts: balances
                 .into_iter()
                 // Six of these and the stakes do not overflow.

@@ -8,5 +8,6 @@ mod errors;
 mod golden;
 mod hashing;
 mod hostile;
+mod membership;
 mod support;
 mod writing;

@@ -26,6 +26,8 @@ pub(crate) fn chain_id(text: &str) -> ChainId {
 pub(crate) fn validator(chain_id: &str, name: &str, seed: u8, stake: Amount) -> GenesisValidator {
     GenesisValidator {
         name: ValidatorName::new(name).unwrap(),
+        operator: None,
+        commission: pyralog_primitives::BasisPoints::ZERO,
         public_key: secret(seed).public_key(),
         stake,
         possession: possession(chain_id, seed),

@@ -11,6 +11,7 @@ fn new_text(consensus: ConsensusKind) -> String {
         chain_id: chain_id("dev-local"),
         time: TimestampMs::new(1_795_219_200_123),
         consensus,
+        membership: None,
     })
 }
 

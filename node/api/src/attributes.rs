@@ -7,9 +7,10 @@ use std::fmt;
 
 use borsh::BorshDeserialize;
 use pyralog_primitives::action::{Key, Name};
+use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::text::encode_hex;
-use pyralog_primitives::{Address, Amount, Hash, LeafCount, LeafIndex};
+use pyralog_primitives::{Address, Amount, Hash, LeafCount, LeafIndex, ProposalId};
 use serde_json::{Map, Value};
 
 /// Prefix of bytes in hex.
@@ -29,7 +30,7 @@ pub fn attributes_json(event: &Event) -> Map<String, Value> {
 pub fn attribute_text(attribute: &Attribute) -> Option<String> {
     let bytes = &attribute.value;
     match attribute.name.as_str() {
-        "from" | "to" | "owner" | "keeper" => decode::<Address>(bytes),
+        "from" | "to" | "owner" | "keeper" | "validator" => decode::<Address>(bytes),
         "amount" => {
             let amount: Amount = borsh::from_slice(bytes).ok()?;
             Some(amount.get().to_string())
@@ -41,6 +42,10 @@ pub fn attribute_text(attribute: &Attribute) -> Option<String> {
         }
         "index" => decode::<LeafIndex>(bytes),
         "count" => decode::<LeafCount>(bytes),
+        "proposal" => decode::<ProposalId>(bytes),
+        "option" => borsh::from_slice::<VoteOption>(bytes)
+            .ok()
+            .map(|option| option.as_str().to_owned()),
         "digest" | "root" => decode::<Hash>(bytes),
         _ => None,
     }

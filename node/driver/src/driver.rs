@@ -15,7 +15,7 @@ use pyralog_p2p::PeerId;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Evidence, Offence};
 use pyralog_primitives::{BlockId, DurationMs, Height};
-use pyralog_sync::{BlockSync, RequestId, SyncMessage, VerifiedBlock};
+use pyralog_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 
 use self::startup_sync::StartupSync;
 use crate::candidates::Candidates;
@@ -67,6 +67,8 @@ pub struct Driver<E, S, D> {
     pending_certificate: Option<Certificate>,
     peers: PeerBudgets,
     sync: BlockSync<VerifiedBlock>,
+    /// Responses that wait for their validators; `sync` bounds their total length.
+    deferred_responses: BTreeMap<RequestId, DeferredResponse>,
     /// Last height whose certificate the engine received from block sync.
     certified_height: Option<Height>,
     evidence: BTreeMap<Offence, Evidence>,
@@ -144,6 +146,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             peers: PeerBudgets::default(),
             // A later process starts at a later time, so its request ids are higher.
             sync: BlockSync::new(RequestId::new(now.time.get() << REQUESTS_PER_MS_BITS)),
+            deferred_responses: BTreeMap::new(),
             certified_height: None,
             evidence: BTreeMap::new(),
             timers: BTreeMap::new(),

@@ -7,14 +7,13 @@ use std::sync::Arc;
 use pyralog_chain::mempool::BlockSpace;
 use pyralog_chain::{
     Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, Ledger, Proposal,
-    ProvableState, StateReader, fees,
+    ProvableState, Rules, StateReader, fees,
 };
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{ChainState, StateKey};
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{Address, Amount, Height, TimestampMs};
@@ -25,7 +24,6 @@ use crate::events::HeightContext;
 #[derive(Debug)]
 pub struct Executor<R> {
     ledger: Ledger<R>,
-    validators: Arc<ValidatorSet>,
     last_block: Option<LastBlock>,
 }
 
@@ -56,6 +54,8 @@ pub struct FinalizedBlock {
     pub provable: Option<ProvableState>,
     /// Base fee of the next block.
     pub base_fee: Amount,
+    /// Parameters and validators after this block.
+    pub rules: Rules,
     /// Input of the next height.
     pub next: HeightContext,
 }
@@ -97,11 +97,9 @@ pub type ValidationResult<E> = Result<(), CheckError<E>>;
 impl<R: StateReader> Executor<R> {
     /// Creates an executor for a ledger. `last` is its last block with the certificate.
     pub fn new(ledger: Ledger<R>, last: Option<(Arc<Block>, Certificate)>) -> Self {
-        let validators = Arc::new(ledger.validators().clone());
         let last = last.map(|(block, certificate)| LastBlock { block, certificate });
         Self {
             ledger,
-            validators,
             last_block: last,
         }
     }
@@ -116,11 +114,12 @@ impl<R: StateReader> Executor<R> {
         let height = self.ledger.info().height.next();
         let last = self.last_block.as_ref().map(|last| &last.block);
         let evidence = last.map(|block| block.evidence.iter());
+        let sets = &self.ledger.rules().validators;
         HeightContext {
             height: height.expect("a block each nanosecond reaches the last height in 584 years"),
             parent_has_transactions: last.is_some_and(|block| !block.transactions.is_empty()),
-            validators: Arc::clone(&self.validators),
-            next_validators: Arc::clone(&self.validators),
+            validators: Arc::new(sets.current.clone()),
+            next_validators: Arc::new(sets.next.clone()),
             punished_offences: evidence
                 .into_iter()
                 .flatten()
@@ -209,6 +208,7 @@ impl<R: StateReader> Executor<R> {
             batch,
             provable: self.ledger.provable().cloned(),
             base_fee: self.base_fee().map_err(FinalizeError::Read)?,
+            rules: self.ledger.rules().clone(),
             next: self.next_height_context(),
         })
     }

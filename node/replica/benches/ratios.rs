@@ -199,9 +199,12 @@ fn genesis() -> Genesis {
             block_interval: DurationMs::new(1000),
         }),
         parameters: Parameters::default(),
+        membership: None,
         accounts: Vec::new(),
         validators: vec![GenesisValidator {
             name: "one".parse().expect("a name of a validator"),
+            operator: None,
+            commission: pyralog_primitives::BasisPoints::ZERO,
             public_key,
             stake: Amount::from_tokens(1),
             possession: validator().sign(&SignBytes::proof_of_possession(chain_id, &public_key)),

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use pyralog_chain::{
     ProvableState, ProveError, StateReader, prove_event, prove_receipt, prove_transaction,
+    prove_validators,
 };
+use pyralog_primitives::block::Header;
+use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
@@ -43,6 +46,17 @@ impl StateReader for HistoricalState<'_> {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, HistoryError> {
         self.store.get_at(key, self.height)
+    }
+}
+
+/// The state after the last durable block.
+struct LatestState<'a>(&'a Store);
+
+impl StateReader for LatestState<'_> {
+    type Error = HistoryError;
+
+    fn get(&self, key: &StateKey) -> Result<Option<StateValue>, HistoryError> {
+        Ok(self.0.get(key)?)
     }
 }
 
@@ -89,7 +103,7 @@ impl Prover {
         };
         let claim = claim(provable, &state).map_err(map_history_error)?;
         let (header, certificate) = (provable.header(), provable.certificate());
-        Ok(ChainProof::new(claim, header.clone(), certificate.clone()))
+        self.assemble(claim, header.clone(), certificate.clone())
     }
 
     /// Proves that a block contains a transaction.
@@ -146,7 +160,24 @@ impl Prover {
         let block = self.store.block(height)?.ok_or(ProofError::NotYet)?;
         let certificate = self.store.certificate(height)?;
         let certificate = certificate.ok_or(ProofError::NotYet)?;
-        Ok(ChainProof::new(claim, block.header, certificate))
+        self.assemble(claim, block.header, certificate)
+    }
+
+    /// Returns the proof file for a claim, with the proof of the header's validators if it needs one.
+    fn assemble(
+        &self,
+        claim: Claim,
+        header: Header,
+        certificate: Certificate,
+    ) -> Result<ChainProof, ProofError> {
+        let state = LatestState(&self.store);
+        let validator_set_proof = prove_validators(&header, &certificate, &state)?.map(Box::new);
+        Ok(ChainProof {
+            claim,
+            header,
+            certificate,
+            validator_set_proof,
+        })
     }
 }
 

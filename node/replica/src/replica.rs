@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pyralog_chain::{
-    Application, Ledger, ProvableState, StateReader, Tip, genesis_state, memory_min,
+    Application, Ledger, ProvableState, Rules, StateError, StateReader, Tip, genesis_state,
+    memory_min,
 };
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::receipts_root;
@@ -62,6 +63,9 @@ pub enum OpenError {
     /// A row cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
+    /// The parameters or validators cannot be read.
+    #[error(transparent)]
+    Rules(#[from] StateError<ReadError>),
     /// The data of the last block is incomplete.
     #[error("the store lacks the {what} of its last block, height {height}; restore the store")]
     Missing {
@@ -88,7 +92,15 @@ impl Replica {
         options: Options,
         memory_max: ByteCount,
     ) -> Result<Self, OpenError> {
-        let min = memory_min(genesis.parameters());
+        let mut largest = *genesis.parameters();
+        // Governance may raise the size of blocks while the node runs.
+        let bound = genesis
+            .membership()
+            .and_then(|rules| rules.upper_bound("block_bytes_max"));
+        if let Some(bytes) = bound.and_then(|bound| bound.get().try_into().ok()) {
+            largest.block_bytes_max = ByteCount::new(bytes);
+        }
+        let min = memory_min(&largest);
         if memory_max < min {
             let given = memory_max;
             return Err(OpenError::LowMemory { given, min });
@@ -105,11 +117,12 @@ impl Replica {
         let head = head.expect("an initialized store has a head");
         let store = Arc::new(store);
         let durable = DurableState(Arc::clone(&store));
-        let ledger = |tip| Ledger::new(genesis, tip, durable, memory_max);
+        let rules = Rules::load(genesis, &durable)?;
+        let ledger = |tip| Ledger::new(tip, durable, memory_max);
         let ledger = if head.height.get() == 0 {
             ledger(Tip::genesis(genesis, tree))
         } else {
-            let (tip, provable) = load_tip(&store, head, tree)?;
+            let (tip, provable) = load_tip(&store, head, tree, rules)?;
             ledger(tip).with_provable(provable)
         };
         Ok(Self { ledger, store })
@@ -143,7 +156,12 @@ fn mebibytes(size: ByteCount) -> String {
 }
 
 /// Returns the last block, and the state that its header commits to.
-fn load_tip(store: &Store, head: Head, tree: StateTree) -> Result<(Tip, ProvableState), OpenError> {
+fn load_tip(
+    store: &Store,
+    head: Head,
+    tree: StateTree,
+    rules: Rules,
+) -> Result<(Tip, ProvableState), OpenError> {
     let height = head.height;
     let missing = |what| OpenError::Missing { what, height };
     let block = store.block(height)?.ok_or(missing("block"))?;
@@ -157,6 +175,8 @@ fn load_tip(store: &Store, head: Head, tree: StateTree) -> Result<(Tip, Provable
         time: block.header.time,
         receipts_root: receipts_root(&receipts),
         tree,
+        header: Some(block.header.clone()),
+        rules,
     };
     let provable = ProvableState::try_new(block.header, certificate, before);
     Ok((tip, provable.ok_or(OpenError::HistoryMismatch { height })?))

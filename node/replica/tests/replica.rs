@@ -42,9 +42,12 @@ fn genesis() -> Genesis {
             block_interval: DurationMs::new(1000),
         }),
         parameters: Parameters::default(),
+        membership: None,
         accounts: (1..=3).map(account).collect(),
         validators: vec![GenesisValidator {
             name: "one".parse().unwrap(),
+            operator: None,
+            commission: pyralog_primitives::BasisPoints::ZERO,
             public_key,
             stake: Amount::from_tokens(1),
             possession: key(9).sign(&SignBytes::proof_of_possession(CHAIN, &public_key)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use pyralog_chain::ProvableState;
+use pyralog_chain::{ProvableState, Rules};
 use pyralog_driver::Event;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::codec::Canonical;
@@ -22,6 +22,8 @@ pub(crate) struct CommitRequest {
     pub(crate) batch: CommitBatch,
     /// Data that its header makes provable.
     pub(crate) provable: Option<ProvableState>,
+    /// Parameters and validators after the block.
+    pub(crate) rules: Rules,
 }
 
 /// Number of blocks between two pruning runs. Too low: the database compacts files all
@@ -50,7 +52,11 @@ impl Committer {
     }
 
     fn commit(&self, block: CommitRequest) -> Result<(), Halt> {
-        let CommitRequest { batch, provable } = block;
+        let CommitRequest {
+            batch,
+            provable,
+            rules,
+        } = block;
         let start = Instant::now();
         self.store.commit(&batch).map_err(|error| match error {
             CommitError::Stopped(stopped) => Halt::Stopped(stopped),
@@ -67,6 +73,7 @@ impl Committer {
             time: header.time,
             state_root: batch.state_root,
             chain,
+            rules,
             provable,
         };
         self.feed.publish(head, batch.receipts);

@@ -13,7 +13,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{Address, ByteCount, Round, VotingPower};
+use pyralog_primitives::{Address, ByteCount, Height, Round, VotingPower};
 use pyralog_replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -23,6 +23,7 @@ use super::committer::CommitRequest;
 use super::feed::Feed;
 use super::halt::Halt;
 use super::proposal_delay::BuildRequest;
+use super::upgrade::check_upgrade;
 use crate::pool::{MempoolUpdate, PoolHandle};
 
 /// Work for the ledger, processed in order.
@@ -42,6 +43,8 @@ pub(crate) struct Execution {
     /// Address that proposes the blocks built here; `None` for full nodes, which build
     /// none.
     pub(crate) proposer: Option<Address>,
+    /// Height of an upgrade that the operator ignores.
+    pub(crate) skipped_upgrade: Option<Height>,
     pub(crate) pool: PoolHandle,
     /// Feed of durable blocks, which the ledger reads from the store.
     pub(crate) feed: Arc<Feed>,
@@ -121,12 +124,14 @@ impl Execution {
             batch,
             provable,
             base_fee,
+            rules,
             next,
         } = finalized.map_err(Halt::Finalize)?;
-        self.update_metrics(&batch, &next.validators);
+        self.update_metrics(&batch, &rules.validators.last);
         let followed = MempoolUpdate {
             height: batch.block.header.height,
             base_fee,
+            config: Arc::clone(&rules.config),
             included: included_transactions(&batch.block, &batch.receipts),
             touched: touched_accounts(&batch.write_set),
             writes: Arc::clone(&batch.write_set),
@@ -134,15 +139,25 @@ impl Execution {
         // Update the mempool before the next block is built from it.
         self.pool.update(followed).await;
         let has_pending = self.pool.has_pending();
-        // The driver must learn that the block is final before it learns that it is
-        // durable.
-        let _ = self
-            .events
-            .send(Event::Finalized { next, has_pending })
-            .await;
+        let may_continue = check_upgrade(&rules.config, self.skipped_upgrade);
+        if may_continue.is_ok() {
+            // The driver must learn that the block is final before it learns that it is
+            // durable.
+            let _ = self
+                .events
+                .send(Event::Finalized { next, has_pending })
+                .await;
+        }
         // If the committer has stopped, it has reported the error.
-        let _ = self.commits.send(CommitRequest { batch, provable }).await;
-        Ok(())
+        let _ = self
+            .commits
+            .send(CommitRequest {
+                batch,
+                provable,
+                rules,
+            })
+            .await;
+        may_continue
     }
 
     fn update_metrics(&self, batch: &CommitBatch, validators: &ValidatorSet) {
@@ -167,6 +182,7 @@ impl Execution {
                 (*round, power.map(|validator| validator.power.get()).sum())
             }
         };
+        consensus.set_validators(validators.count());
         consensus.set_round(round);
         consensus.set_missing_power(VotingPower::new(missing));
     }

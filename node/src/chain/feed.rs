@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use pyralog_chain::ProvableState;
+use pyralog_chain::{ProvableState, Rules};
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::ChainState;
 use pyralog_primitives::{BlockId, Height, StateRoot, TimestampMs};
@@ -23,6 +23,7 @@ pub(crate) struct ChainHead {
     pub(crate) time: TimestampMs,
     pub(crate) state_root: StateRoot,
     pub(crate) chain: ChainState,
+    pub(crate) rules: Rules,
     pub(crate) provable: Option<ProvableState>,
 }
 

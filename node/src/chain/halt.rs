@@ -2,6 +2,7 @@
 
 use pyralog_chain::CheckError;
 use pyralog_driver::{BuildError, FinalizeError};
+use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_store::{CommitError, PruneError, ReadError, StoreStopped};
 
 use crate::exit::Exit;
@@ -33,6 +34,18 @@ pub enum Halt {
     /// The mempool could not read the state.
     #[error("cannot read the state: {0}")]
     Read(String),
+    /// The chain has reached an upgrade to a newer release.
+    #[error(
+        "upgrade needed from height {height}: the network requires release {} or newer, this node is \
+         {running}; install it and restart, or pass --skip-upgrade {height} if all operators agree",
+        upgrade.release, height = upgrade.height
+    )]
+    Upgrade {
+        /// The upgrade.
+        upgrade: Upgrade,
+        /// Release of this node.
+        running: Release,
+    },
     /// A thread of the node panicked.
     #[error("the {thread} thread panicked; report the panic message above")]
     Panic {
@@ -59,6 +72,7 @@ impl Halt {
             }) => Exit::Io,
             // A restart would fail in the same way.
             Self::Commit(_) | Self::Build(_) | Self::Finalize(_) => Exit::Invariant,
+            Self::Upgrade { .. } => Exit::Config,
             Self::Panic { .. } => Exit::Runtime,
         }
     }

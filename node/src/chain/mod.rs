@@ -54,6 +54,7 @@ mod halt;
 mod proposal_delay;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod verifier;
 
 use std::sync::Arc;
@@ -65,7 +66,7 @@ use pyralog_driver::{ConsensusLogs, Driver, Executor, Now, Settings, Signer};
 use pyralog_p2p::Network;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::{Address, BlockCount};
+use pyralog_primitives::{Address, BlockCount, Height};
 use pyralog_replica::{OpenError, Replica};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
@@ -114,6 +115,8 @@ pub(crate) struct ChainComponents<E, S, D, N> {
     pub(crate) proposer: Option<Address>,
     /// Set if the node takes over the validator from another machine.
     pub(crate) is_takeover: bool,
+    /// Height of an upgrade that the operator ignores.
+    pub(crate) skipped_upgrade: Option<Height>,
     /// Time that a block waits for more transactions.
     pub(crate) proposal_delay: Duration,
     pub(crate) pool: PoolHandle,
@@ -134,6 +137,8 @@ pub(crate) enum ChainStartError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Driver(#[from] pyralog_driver::Halt),
+    #[error(transparent)]
+    Halt(#[from] Halt),
 }
 
 impl<E, S, D, N> ChainComponents<E, S, D, N>
@@ -145,6 +150,7 @@ where
 {
     /// Starts the threads that decide, execute and commit blocks.
     pub(crate) fn start_threads(self) -> Result<Vec<NamedThread>, ChainStartError> {
+        upgrade::check_upgrade(&self.replica.ledger.rules().config, self.skipped_upgrade)?;
         let last = last_block(&self.replica)?;
         let store = Arc::clone(self.replica.store());
         let executor = Executor::new(self.replica.ledger, last);
@@ -171,6 +177,7 @@ where
         let execution = Execution {
             executor,
             proposer: self.proposer,
+            skipped_upgrade: self.skipped_upgrade,
             pool: self.pool.clone(),
             feed: self.feed,
             metrics: Arc::clone(&self.metrics),

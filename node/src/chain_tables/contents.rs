@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 
 use pyralog_api::{PeerView, ValidatorView, attributes_json};
+use pyralog_chain::ValidatorSets;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::receipt::{Outcome, Receipt};
@@ -18,8 +19,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::definitions::ChainTable;
-use super::{Sources, to_bigint};
-use crate::rpc::failure_code;
+use super::{Sources, membership, to_bigint};
+use crate::rpc::{failure_code, validator_views};
 
 /// Number of anchors that are read at once.
 const ANCHORS_PER_READ: usize = 1_000;
@@ -30,20 +31,20 @@ pub(super) type Row = Vec<Datum>;
 /// Function that gets rows until it breaks.
 pub(super) type VisitRow<'v> = &'v mut dyn FnMut(Row) -> ControlFlow<()>;
 
-fn text(value: impl fmt::Display) -> Datum {
+pub(super) fn text(value: impl fmt::Display) -> Datum {
     let text = value.to_string().replace('\0', "\u{fffd}");
     Datum::Text(Text::new(text).expect("it contains no NUL"))
 }
 
-fn number(value: impl TryInto<i64>) -> Datum {
+pub(super) fn number(value: impl TryInto<i64>) -> Datum {
     Datum::Int8(value.try_into().unwrap_or(i64::MAX))
 }
 
-fn small_number(value: impl TryInto<i32>) -> Datum {
+pub(super) fn small_number(value: impl TryInto<i32>) -> Datum {
     Datum::Int4(value.try_into().unwrap_or(i32::MAX))
 }
 
-fn time(time: TimestampMs) -> Datum {
+pub(super) fn time(time: TimestampMs) -> Datum {
     let micros = i64::try_from(time.get()).ok();
     let micros = micros.and_then(|millis| millis.checked_mul(1_000));
     let time = micros.and_then(Timestamp::new);
@@ -51,12 +52,12 @@ fn time(time: TimestampMs) -> Datum {
 }
 
 /// Returns an amount in base units.
-fn amount(amount: pyralog_primitives::Amount) -> Result<Datum, StorageError> {
+pub(super) fn amount(amount: pyralog_primitives::Amount) -> Result<Datum, StorageError> {
     let parsed = ColumnType::Numeric(None).parse(&amount.get().to_string());
     parsed.map_err(StorageError::new)
 }
 
-fn json(value: &impl Serialize) -> Result<Datum, StorageError> {
+pub(super) fn json(value: &impl Serialize) -> Result<Datum, StorageError> {
     let mut value = serde_json::to_value(value).map_err(StorageError::new)?;
     replace_nul(&mut value);
     let parsed = ColumnType::Jsonb.parse(&value.to_string());
@@ -73,7 +74,7 @@ fn replace_nul(value: &mut Value) {
     }
 }
 
-fn decode<T: Canonical>(value: &StateValue) -> Result<T, StorageError> {
+pub(super) fn decode<T: Canonical>(value: &StateValue) -> Result<T, StorageError> {
     T::decode(value).map_err(StorageError::new)
 }
 
@@ -177,12 +178,13 @@ pub(super) fn all_rows(
         ChainTable::Accounts => StateKind::Account,
         ChainTable::Notarizations => StateKind::Notarization,
         ChainTable::Validators => {
-            let mut rows = sources.validators.iter().map(validator_row);
+            let validators = validators(sources, view, height)?;
+            let mut rows = validators.iter().map(validator_row);
             let _ = rows.try_for_each(visit);
             return Ok(());
         }
         ChainTable::MissedBlocks => {
-            for validator in &sources.validators {
+            for validator in validators(sources, view, height)? {
                 let row = missed_blocks_row(validator.address, view, height)?;
                 if visit(row).is_break() {
                     break;
@@ -191,6 +193,15 @@ pub(super) fn all_rows(
             return Ok(());
         }
         ChainTable::Anchors => return anchor_rows(sources, height, visit),
+        ChainTable::Registrations
+        | ChainTable::Delegations
+        | ChainTable::Unbondings
+        | ChainTable::Proposals
+        | ChainTable::Votes
+        | ChainTable::Parameters
+        | ChainTable::Supply => {
+            return membership::all_rows(table, StateAt { view, height }, visit);
+        }
         _ => {
             let peers = (sources.peers)();
             let mut rows = peers.iter().map(peer_row);
@@ -198,17 +209,59 @@ pub(super) fn all_rows(
             return Ok(());
         }
     };
-    let mut result = Ok(());
-    let scanned = view.scan_state(kind, height, |key, value| {
-        match state_row(&key, &value) {
-            Ok(Some(row)) => return visit(row),
-            Ok(None) => return ControlFlow::Continue(()),
-            Err(error) => result = Err(error),
-        }
-        ControlFlow::Break(())
-    });
-    scanned.map_err(StorageError::new)?;
-    result
+    StateAt { view, height }.scan(kind, visit, |key, value| {
+        Ok(state_row(key, value)?.into_iter().collect())
+    })
+}
+
+/// State after a block.
+#[derive(Clone, Copy)]
+pub(super) struct StateAt<'v> {
+    view: &'v View,
+    height: Height,
+}
+
+impl StateAt<'_> {
+    pub(super) fn read<T: Canonical>(self, key: &StateKey) -> Result<Option<T>, StorageError> {
+        let value = self
+            .view
+            .get_at(key, self.height)
+            .map_err(StorageError::new)?;
+        value.as_ref().map(decode).transpose()
+    }
+
+    /// Passes the rows of all keys of a kind to `visit`.
+    pub(super) fn scan(
+        self,
+        kind: StateKind,
+        visit: VisitRow<'_>,
+        rows: impl Fn(&StateKey, &StateValue) -> Result<Vec<Row>, StorageError>,
+    ) -> Result<(), StorageError> {
+        let mut result = Ok(());
+        let scanned =
+            self.view
+                .scan_state(kind, self.height, |key, value| match rows(&key, &value) {
+                    Ok(rows) => rows.into_iter().try_for_each(&mut *visit),
+                    Err(error) => {
+                        result = Err(error);
+                        ControlFlow::Break(())
+                    }
+                });
+        scanned.map_err(StorageError::new)?;
+        result
+    }
+}
+
+/// Returns the validators of a block.
+fn validators(
+    sources: &Sources,
+    view: &View,
+    height: Height,
+) -> Result<Vec<ValidatorView>, StorageError> {
+    let sets = StateAt { view, height }.read::<ValidatorSets>(&StateKey::ValidatorSets)?;
+    let set = sets.map_or_else(|| sources.genesis.validator_set(), |sets| sets.last);
+    let views = validator_views(&sources.genesis, &set, |key| view.get_at(key, height));
+    views.map_err(StorageError::new)
 }
 
 /// Returns the state key whose row has a text as its key; `None` if there is none.

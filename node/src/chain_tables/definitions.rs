@@ -25,9 +25,16 @@ pub(super) enum ChainTable {
     Notarizations,
     Peers,
     Anchors,
+    Registrations,
+    Delegations,
+    Unbondings,
+    Proposals,
+    Votes,
+    Parameters,
+    Supply,
 }
 
-const ALL: [ChainTable; 9] = [
+const ALL: [ChainTable; 16] = [
     ChainTable::Blocks,
     ChainTable::Transactions,
     ChainTable::Events,
@@ -37,6 +44,13 @@ const ALL: [ChainTable; 9] = [
     ChainTable::Notarizations,
     ChainTable::Peers,
     ChainTable::Anchors,
+    ChainTable::Registrations,
+    ChainTable::Delegations,
+    ChainTable::Unbondings,
+    ChainTable::Proposals,
+    ChainTable::Votes,
+    ChainTable::Parameters,
+    ChainTable::Supply,
 ];
 
 const TIME: ColumnType = ColumnType::Timestamptz(None);
@@ -67,6 +81,13 @@ impl ChainTable {
             Self::Notarizations => "notarizations",
             Self::Peers => "peers",
             Self::Anchors => "anchors",
+            Self::Registrations => "registered_validators",
+            Self::Delegations => "delegations",
+            Self::Unbondings => "unbondings",
+            Self::Proposals => "proposals",
+            Self::Votes => "votes",
+            Self::Parameters => "parameters",
+            Self::Supply => "supply",
         }
     }
 
@@ -79,12 +100,13 @@ impl ChainTable {
     fn key_count(self) -> usize {
         match self {
             Self::Events => 3,
-            Self::Transactions => 2,
+            Self::Transactions | Self::Delegations | Self::Unbondings | Self::Votes => 2,
             _ => 1,
         }
     }
 
     /// Returns the columns in the order of the rows of [`contents`](super::contents).
+    #[expect(clippy::too_many_lines, reason = "a list of definitions")]
     fn columns(self) -> Vec<ColumnSpec> {
         use ColumnType::{Bool, Int4, Int8, Jsonb, Numeric, Text};
         match self {
@@ -137,6 +159,58 @@ impl ChainTable {
                 ("height", Int8, false),
                 ("time", TIME, false),
             ],
+            Self::Registrations => vec![
+                ("address", Text, false),
+                ("name", Text, false),
+                ("operator", Text, false),
+                ("status", Text, false),
+                ("stake", Numeric(None), false),
+                ("commission_bps", Int4, false),
+                ("unpaid_rewards", Numeric(None), false),
+                ("jailed_until", TIME, true),
+                ("slashed_bps", Int4, false),
+            ],
+            Self::Delegations => vec![
+                ("delegator", Text, false),
+                ("validator", Text, false),
+                ("stake", Numeric(None), false),
+                ("rewards", Numeric(None), false),
+            ],
+            Self::Unbondings => vec![
+                ("delegator", Text, false),
+                ("position", Int4, false),
+                ("validator", Text, false),
+                ("destination", Text, true),
+                ("amount", Numeric(None), false),
+                ("completion_height", Int8, false),
+                ("completion_time", TIME, false),
+            ],
+            Self::Proposals => vec![
+                ("id", Int8, false),
+                ("title", Text, false),
+                ("proposer", Text, false),
+                ("content", Jsonb, false),
+                ("status", Text, false),
+                ("voting_end", TIME, false),
+                ("deposit", Numeric(None), false),
+                ("yes", Numeric(None), false),
+                ("no", Numeric(None), false),
+                ("abstain", Numeric(None), false),
+                ("veto", Numeric(None), false),
+                ("eligible", Numeric(None), false),
+            ],
+            Self::Votes => vec![
+                ("proposal", Int8, false),
+                ("voter", Text, false),
+                ("vote", Text, false),
+            ],
+            Self::Parameters => vec![
+                ("name", Text, false),
+                ("value", Text, false),
+                ("min", Text, true),
+                ("max", Text, true),
+            ],
+            Self::Supply => vec![("name", Text, false), ("amount", Numeric(None), false)],
             Self::Peers => vec![
                 ("public_key", Text, false),
                 ("address", Text, false),

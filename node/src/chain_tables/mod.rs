@@ -13,6 +13,7 @@
 
 mod contents;
 mod definitions;
+mod membership;
 mod rows;
 
 #[cfg(test)]
@@ -20,7 +21,8 @@ mod tests;
 
 use std::sync::Arc;
 
-use pyralog_api::{PeerView, ValidatorView};
+use pyralog_api::PeerView;
+use pyralog_genesis::Genesis;
 use pyralog_primitives::Height;
 use pyralog_session::{ExternalRows, ExternalSchema, ExternalTables, WeakDatabase};
 use pyralog_sql::query::StorageError;
@@ -38,7 +40,7 @@ pub(crate) struct ChainTables {
 /// Parts of the node that have the data.
 pub(crate) struct Sources {
     pub(crate) store: Arc<Store>,
-    pub(crate) validators: Vec<ValidatorView>,
+    pub(crate) genesis: Genesis,
     /// Returns the connected peers.
     pub(crate) peers: Box<dyn Fn() -> Vec<PeerView> + Send + Sync>,
     /// Database, for its anchors. It refers to these tables.

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use super::definitions::ChainTable;
 use super::{ChainTables, Sources};
-use crate::{development, rpc};
+use crate::development;
 
 fn open_database(directory: &Path) -> Database {
     let name = Name::new("test").unwrap();
@@ -31,7 +31,7 @@ fn chain_tables() -> (ChainTables, TempDir) {
         Replica::open(directory.path(), &genesis, Options::default(), memory_max).unwrap();
     let tables = ChainTables::new(Sources {
         store: Arc::clone(replica.store()),
-        validators: rpc::validator_views(&genesis),
+        genesis,
         peers: Box::new(Vec::new),
         database: open_database(directory.path()).downgrade(),
     });

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_chain::ChainConfig;
 use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{
     AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace, Included,
@@ -11,7 +12,7 @@ use pyralog_chain::mempool::{
     Source, Submission, VerifiedBatch,
 };
 use pyralog_driver::FoundTransaction;
-use pyralog_genesis::Genesis;
+use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::BATCH_COUNT_MAX;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
@@ -67,6 +68,7 @@ pub(crate) struct MempoolUpdate {
     pub(crate) height: Height,
     /// Base fee of the next block.
     pub(crate) base_fee: Amount,
+    pub(crate) config: Arc<ChainConfig>,
     pub(crate) included: Vec<Included>,
     pub(crate) touched: Vec<Address>,
     pub(crate) writes: Arc<WriteSet>,
@@ -81,29 +83,34 @@ pub(crate) struct Pool {
     pub(crate) threads: [NamedThread; 2],
 }
 
+fn whole_block(parameters: &Parameters) -> BlockSpace {
+    let Usage { bytes, compute } = Usage::block_capacity(parameters);
+    BlockSpace { bytes, compute }
+}
+
 /// Starts the mempool and its verifier at the last final block. The threads end when all
 /// handles are dropped.
 pub(crate) fn start(
-    genesis: &Genesis,
     limits: Limits,
     head: &ChainHead,
     store: &Arc<Store>,
     metrics: &Arc<Metrics>,
 ) -> Result<Pool, LimitsError> {
     let rules = AdmissionRules {
-        genesis: genesis.hash(),
-        parameters: *genesis.parameters(),
+        genesis: head.rules.genesis,
+        parameters: head.rules.config.parameters,
     };
-    let room = Usage::block_capacity(&rules.parameters);
     let (ordinary_in, ordinary) = mpsc::channel(CLIENT_QUEUE_CAPACITY);
     let (urgent_in, urgent) = mpsc::channel(CHAIN_QUEUE_CAPACITY);
     let (batches_in, batches) = mpsc::channel(1);
     let (verified_in, verified) = mpsc::channel(1);
     let (news_in, news) = mpsc::channel(GOSSIP_QUEUE_CAPACITY);
     let pending = Arc::new(PendingFlag::default());
+    let mut pool = Mempool::new(rules, limits, head.height, head.chain.base_fee)?;
+    pool.set_config(&head.rules.config);
     let thread = PoolThread {
         admission: AdmissionQueue::new(rules),
-        pool: Mempool::new(rules, limits, head.height, head.chain.base_fee)?,
+        pool,
         accounts: LatestAccounts::new(Arc::clone(store)),
         waiters: Waiters::default(),
         is_verifying: false,
@@ -113,10 +120,7 @@ pub(crate) fn start(
         events: news_in,
         candidates_before: BTreeSet::new(),
         metrics: Arc::clone(metrics),
-        whole_block: BlockSpace {
-            bytes: room.bytes,
-            compute: room.compute,
-        },
+        whole_block: whole_block(&rules.parameters),
     };
     let threads = [
         spawn("pool", move |runtime| {
@@ -354,6 +358,9 @@ impl PoolThread {
 
     fn update(&mut self, block: MempoolUpdate) -> Result<(), Halt> {
         let height = block.height;
+        self.admission.set_parameters(block.config.parameters);
+        self.pool.set_config(&block.config);
+        self.whole_block = whole_block(&block.config.parameters);
         self.accounts
             .add(height, block.included.len(), block.writes);
         let tip = NewTip {

@@ -120,6 +120,9 @@ pub(super) fn proof_error(error: &ProofError, head: Height) -> RpcError {
         ProofError::Prove(ProveError::EntriesOffChain) => {
             RpcError::new(RpcErrorKind::InvalidParams, "entries_off_chain", message)
         }
+        ProofError::Prove(ProveError::TooManyTransitions) => {
+            RpcError::new(RpcErrorKind::LimitExceeded, "too_many_transitions", message)
+        }
         ProofError::Prove(_) => internal_error("proving", error),
         ProofError::Read(error) => read_error(error.clone()),
     }

@@ -129,7 +129,7 @@ impl PyralogServer for RpcHandler {
     }
 
     async fn validators(&self) -> RpcResult<ValidatorsView> {
-        Ok(reads::validators(&self.0))
+        Ok(reads::validators(&self.0)?)
     }
 
     async fn peers(&self) -> RpcResult<PeersView> {

@@ -2,19 +2,19 @@
 
 use pyralog_api::{
     AccountView, BlockView, EntriesView, EntryView, Limits, NodeStatus, ReceiptView, RpcError,
-    RpcErrorKind, SimulationResult, StateView, Subject, ValidatorView, ValidatorsView,
+    RpcErrorKind, SimulationResult, StateView, Subject, ValidatorView, ValidatorsView, state_json,
 };
 use pyralog_chain::Simulator;
+use pyralog_chain::membership::ValidatorState;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::receipt::Receipt;
-use pyralog_primitives::state::{
-    AccountState, ChainState, JournalState, MissedBlocksState, NamespaceState, NotarizationState,
-    OffenceState, StateKey,
-};
+use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::TransactionBody;
+use pyralog_primitives::validators::ValidatorSet;
+use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, TransactionId};
 use pyralog_replica::ViewReader;
 use pyralog_store::ViewError;
@@ -133,24 +133,13 @@ pub(super) fn state(
     })
 }
 
-/// Returns a value as JSON, if the type of the key defines its format.
+/// Returns a value as JSON, if the type of the key defines its format, or if it is text.
 fn decode_value(key: &StateKey, value: &[u8]) -> Option<Value> {
-    fn view<T: Canonical + serde::Serialize>(value: &[u8]) -> Option<Value> {
-        T::decode(value).ok().map(|value| json!(value))
-    }
     match key {
-        StateKey::Chain => view::<ChainState>(value),
-        StateKey::Account { .. } => view::<AccountState>(value),
-        StateKey::Namespace { .. } => view::<NamespaceState>(value),
-        StateKey::Journal { .. } => view::<JournalState>(value),
-        StateKey::Notarization { .. } => view::<NotarizationState>(value),
-        StateKey::Offence { .. } => view::<OffenceState>(value),
-        StateKey::MissedBlocks { .. } => view::<MissedBlocksState>(value),
-        // Arbitrary bytes of applications: shown if they are text.
         StateKey::Entry { .. } | StateKey::JournalEntry { .. } => {
             std::str::from_utf8(value).ok().map(|text| json!(text))
         }
-        StateKey::JournalNode { .. } => None,
+        _ => state_json(key, value),
     }
 }
 
@@ -195,8 +184,7 @@ pub(super) fn simulate(
     let view = view(context)?;
     let height = view.head().height;
     let trial = Simulator {
-        genesis: context.genesis.hash(),
-        parameters: *context.genesis.parameters(),
+        rules: context.head().rules.clone(),
         height,
         time: context.head().time,
     };
@@ -227,26 +215,40 @@ pub(super) fn prove(context: &RpcContext, subject: &Subject) -> Result<ChainProo
     proof.map_err(|error| proof_error(&error, context.head().height))
 }
 
-pub(super) fn validators(context: &RpcContext) -> ValidatorsView {
-    ValidatorsView {
-        height: context.head().height,
-        validators: validator_views(&context.genesis),
-    }
+pub(super) fn validators(context: &RpcContext) -> Result<ValidatorsView, RpcError> {
+    let head = context.head();
+    let read = |key: &StateKey| context.store.get(key);
+    let validators = validator_views(&context.genesis, &head.rules.validators.last, read);
+    Ok(ValidatorsView {
+        height: head.height,
+        validators: validators.map_err(read_error)?,
+    })
 }
 
-/// Returns the validators of a network.
-pub(crate) fn validator_views(genesis: &Genesis) -> Vec<ValidatorView> {
-    let set = genesis.validator_set();
+/// Returns the members of a set, with their names from the state or else from genesis.
+pub(crate) fn validator_views<E>(
+    genesis: &Genesis,
+    set: &ValidatorSet,
+    read: impl Fn(&StateKey) -> Result<Option<StateValue>, E>,
+) -> Result<Vec<ValidatorView>, E> {
     let members = set.iter().map(|member| {
         let address = member.key.address();
-        let mut all = genesis.validators().iter();
-        let named = all.find(|validator| validator.public_key == member.key);
-        ValidatorView {
-            name: named.map_or_else(String::new, |validator| validator.name.to_string()),
+        let value = read(&StateKey::Validator { validator: address })?;
+        let record = value.and_then(|value| ValidatorState::decode(&value).ok());
+        let name = record.map(|record| record.name.to_string()).or_else(|| {
+            let mut all = genesis.validators().iter();
+            Some(
+                all.find(|validator| validator.public_key == member.key)?
+                    .name
+                    .to_string(),
+            )
+        });
+        Ok(ValidatorView {
+            name: name.unwrap_or_default(),
             address,
             public_key: member.key,
             power: member.power,
-        }
+        })
     });
     members.collect()
 }
@@ -269,6 +271,6 @@ pub(super) fn limits(context: &RpcContext) -> Limits {
         wait_max: WAIT_MAX,
         query_timeout: QUERY_TIMEOUT,
         query_count_max: QUERY_COUNT_MAX,
-        parameters: *context.genesis.parameters(),
+        parameters: context.head().rules.config.parameters,
     }
 }

@@ -54,7 +54,7 @@ fn test_context() -> TestContext {
     let head = load_chain_head(&replica).unwrap();
     let metrics = Arc::new(Metrics::new("0"));
     let store = Arc::clone(replica.store());
-    let pool = pool::start(&genesis, Limits::default(), &head, &store, &metrics).unwrap();
+    let pool = pool::start(Limits::default(), &head, &store, &metrics).unwrap();
     let (_, stop) = watch::channel(false);
     let settings = Layers::new().load().unwrap().into_settings().rpc;
     let context = RpcContext {
@@ -161,6 +161,7 @@ async fn transaction_of_an_uncommitted_block_is_pending() {
         height,
     };
     let block = MempoolUpdate {
+        config: Arc::clone(&context.head().rules.config),
         height,
         base_fee: context.head().chain.base_fee,
         included: vec![included],

@@ -12,7 +12,8 @@
 //!    on a separate thread ([`BlocksResponse::verify`]): certificates first, then bodies, then
 //!    signatures;
 //! 5. [`BlockSync::on_verified`] stores the valid blocks until [`BlockSync::take_block`] returns
-//!    them in order. The caller finalizes them.
+//!    them in order. The caller finalizes them. Blocks of validators that are not known yet wait
+//!    ([`BlockSync::on_deferred`]), and return to step 4 once the chain has elected them.
 //!
 //! Invariants:
 //! - each height is returned once, after all lower ones, and only with a verified block;
@@ -38,5 +39,7 @@ mod sync;
 pub use message::{
     FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX, RequestId, SyncMessage,
 };
-pub use response::{BlocksResponse, VerifiedBlock, VerifiedResponse, Violation};
+pub use response::{
+    BlocksResponse, DeferredResponse, KnownValidators, VerifiedBlock, VerifiedResponse, Violation,
+};
 pub use sync::{BlockSync, GetBlocks, PEER_REQUEST_COUNT_MAX};

@@ -7,6 +7,10 @@
 //! further. The signatures of the transactions are verified last, in one batch, so that the
 //! ledger can skip them. An invalid one is not a fault of the peer; the ledger rejects it
 //! when it executes the block.
+//!
+//! The node knows the validators of two heights. It verifies later blocks in advance if their headers
+//! name the last known set, and defers the rest of the response from the first block that names
+//! another. The caller must check that a block names the right set once its height is reached.
 
 use std::sync::Arc;
 
@@ -15,7 +19,8 @@ use pyralog_consensus::{Ed25519, Verified, verify_certificate};
 use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::{Certificate, CertificateError};
-use pyralog_primitives::codec::{Canonical, DecodeError};
+use pyralog_primitives::codec::{Canonical, DecodeError, List};
+use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{BlockCount, BlockId, ByteCount, GenesisHash, Height};
@@ -33,10 +38,51 @@ pub struct BlocksResponse {
     pub count: BlockCount,
     /// Genesis hash of the network.
     pub genesis: GenesisHash,
-    /// The validators. They are the same at all heights.
-    pub validators: Arc<ValidatorSet>,
+    /// The validators that the node knows.
+    pub validators: KnownValidators,
     /// Encoded [`FinalBlocks`].
     pub blocks: Vec<u8>,
+}
+
+/// Validators of the height that a node is deciding, and of the next one.
+#[derive(Clone, Debug)]
+pub struct KnownValidators {
+    /// The height.
+    pub height: Height,
+    /// Its validators.
+    pub current: Arc<ValidatorSet>,
+    /// Validators of the next height.
+    pub next: Arc<ValidatorSet>,
+}
+
+impl KnownValidators {
+    /// Returns the set with which to verify a block of this height whose header names `root`.
+    fn find(&self, height: Height, root: MerkleRoot) -> Option<&ValidatorSet> {
+        let set = if height <= self.height {
+            &self.current
+        } else {
+            &self.next
+        };
+        let is_certain = height == self.height || Some(height) == self.height.next();
+        (is_certain || set.root() == root).then_some(set)
+    }
+}
+
+/// Rest of a response, from the first block whose validators are not known yet.
+#[derive(Clone, Debug)]
+pub struct DeferredResponse {
+    /// The blocks that are not verified.
+    pub response: BlocksResponse,
+    /// Root of the validators that the first of them names.
+    root: MerkleRoot,
+}
+
+impl DeferredResponse {
+    /// Reports whether these validators are enough to verify or reject the first block.
+    pub fn is_verifiable(&self, validators: &KnownValidators) -> bool {
+        let from = self.response.from;
+        from < validators.height || validators.find(from, self.root).is_some()
+    }
 }
 
 /// Result of verifying a response.
@@ -48,6 +94,8 @@ pub struct VerifiedResponse {
     pub valid_blocks: Vec<VerifiedBlock>,
     /// Violation in the first invalid block, if there is one.
     pub violation: Option<Violation>,
+    /// Blocks after the valid ones that cannot be verified yet; `None` if there is a violation.
+    pub deferred: Option<Box<DeferredResponse>>,
 }
 
 /// Protocol violation in a response. It does not depend on the state of this node.
@@ -68,6 +116,9 @@ pub enum Violation {
     /// The body of a block does not match its header.
     #[error("the body of block {0} does not match its header")]
     BodyMismatch(BlockId),
+    /// A block is signed by another set than that of its height.
+    #[error("block {0} is not signed by the validators of its height")]
+    WrongValidators(Height),
 }
 
 /// A final block whose body matches its header.
@@ -92,18 +143,29 @@ struct CertifiedBlock {
 impl BlocksResponse {
     /// Verifies the blocks up to the first invalid one.
     pub fn verify(self) -> VerifiedResponse {
-        let (mut certified, mut violation) = (Vec::new(), None);
-        match self.decode() {
-            Err(error) => violation = Some(error),
-            Ok(blocks) => {
-                for block in blocks {
-                    match self.verify_certificate(block) {
-                        Ok(block) => certified.push(block),
-                        Err(error) => {
-                            violation = Some(error);
-                            break;
-                        }
+        let (mut certified, mut deferred) = (Vec::new(), None);
+        let (blocks, mut violation) = match self.decode() {
+            Ok(blocks) => (blocks, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        let mut blocks = blocks.into_iter();
+        while let Some(one) = blocks.next() {
+            let (height, root) = (one.certificate.height(), one.block.header.validators_root);
+            match self.validators.find(height, root) {
+                Some(set) => match self.verify_certificate(one, set) {
+                    Ok(block) => certified.push(block),
+                    Err(error) => {
+                        violation = Some(error);
+                        break;
                     }
+                },
+                // The block has become final since it was requested.
+                None if height < self.validators.height => {}
+                None => {
+                    let rest = std::iter::once(one).chain(blocks).collect();
+                    let response = self.with_blocks(height, rest);
+                    deferred = Some(Box::new(DeferredResponse { response, root }));
+                    break;
                 }
             }
         }
@@ -115,7 +177,21 @@ impl BlocksResponse {
         VerifiedResponse {
             request: self.request,
             valid_blocks: verify_signatures(self.genesis, certified),
+            deferred: deferred.filter(|_| violation.is_none()),
             violation,
+        }
+    }
+
+    /// Returns the response with only its last blocks.
+    fn with_blocks(&self, from: Height, blocks: Vec<FinalBlock>) -> Self {
+        let count = BlockCount::new(blocks.len() as u64);
+        let blocks = FinalBlocks(List::new(blocks).expect("they are part of such a list"));
+        Self {
+            from,
+            count,
+            validators: self.validators.clone(),
+            blocks: blocks.encode(),
+            ..*self
         }
     }
 
@@ -137,12 +213,16 @@ impl BlocksResponse {
         }
     }
 
-    fn verify_certificate(&self, one: FinalBlock) -> Result<CertifiedBlock, Violation> {
+    fn verify_certificate(
+        &self,
+        one: FinalBlock,
+        set: &ValidatorSet,
+    ) -> Result<CertifiedBlock, Violation> {
         let FinalBlock { block, certificate } = one;
         if certificate.block_id() != block.id() {
             return Err(Violation::CertificateMismatch);
         }
-        let certificate = verify_certificate(certificate, self.genesis, &self.validators, &Ed25519);
+        let certificate = verify_certificate(certificate, self.genesis, set, &Ed25519);
         let certificate = certificate.map_err(Violation::Certificate)?;
         Ok(CertifiedBlock { block, certificate })
     }

@@ -77,6 +77,8 @@ enum BlockState<T> {
 #[derive(Debug)]
 struct ReadyBlock<T> {
     block: T,
+    /// Peer that sent it.
+    peer: PeerId,
     bytes: u64,
 }
 
@@ -96,6 +98,8 @@ enum RequestState {
     Late,
     /// The response, of this length, is being verified.
     Verifying { bytes: u64 },
+    /// The rest of the response, of this length, waits until its validators are known.
+    Deferred { bytes: u64 },
 }
 
 /// Fetches blocks in order. See the [crate]. `T` is a verified block.
@@ -185,7 +189,7 @@ impl<T> BlockSync<T> {
     /// Reports whether no request is open and no response is being verified.
     pub fn is_idle(&self) -> bool {
         let mut requests = self.requests.values();
-        !requests.any(|request| request.state != RequestState::Late)
+        !requests.any(|request| request.deadline().is_some() || request.is_verifying())
     }
 
     /// Drops blocks below `next`, which are final by now.
@@ -278,14 +282,17 @@ impl<T> BlockSync<T> {
         let bytes = self.requests.values().map(|request| match request.state {
             RequestState::Open { .. } => RESPONSE_BYTES_MAX.get(),
             RequestState::Late => 0,
-            RequestState::Verifying { bytes } => bytes,
+            RequestState::Verifying { bytes } | RequestState::Deferred { bytes } => bytes,
         });
         bytes.sum::<u64>() + self.ready_bytes
     }
 
     fn open_request_count(&self, peer: &PeerId) -> usize {
         let theirs = self.requests.values().filter(|one| one.peer == *peer);
-        theirs.filter(|one| one.deadline().is_some()).count()
+        // Deferred ones count, or a peer could fill the buffer with blocks that nobody can verify.
+        theirs
+            .filter(|one| one.deadline().is_some() || one.is_deferred())
+            .count()
     }
 
     /// Returns the lowest missing height, and the number of consecutive missing heights
@@ -370,7 +377,7 @@ impl<T> BlockSync<T> {
         now: Tick,
     ) -> Option<(Height, BlockCount)> {
         let request = self.requests.get(&id);
-        let request = request.filter(|request| request.peer == peer && !request.is_verifying())?;
+        let request = request.filter(|request| request.peer == peer && !request.has_response())?;
         let (from, count) = (request.from, request.count);
         let was_late = request.state == RequestState::Late;
         self.restart_timeouts(peer, id, now);
@@ -422,17 +429,7 @@ impl<T> BlockSync<T> {
     ) -> Option<PeerId> {
         let request = self.requests.get(&id).filter(|one| one.is_verifying())?;
         let (from, asked) = (request.peer, request.count);
-        let (mut count, mut sum) = (0, 0);
-        for (height, bytes, block) in good {
-            let bytes = bytes.get() + BLOCK_OVERHEAD_BYTES;
-            (count, sum) = (count + 1, sum + bytes);
-            let is_ready = matches!(self.blocks.get(&height), Some(BlockState::Ready(_)));
-            if height >= self.next_height && !is_ready {
-                self.ready_bytes += bytes;
-                let ready = ReadyBlock { block, bytes };
-                self.blocks.insert(height, BlockState::Ready(ready));
-            }
-        }
+        let (count, sum) = self.store_blocks(from, good);
         // Requested blocks that the response did not contain are missing again.
         self.remove_requests(|one, _| *one == id);
         if let Some(block_bytes) = sum.checked_div(count) {
@@ -446,6 +443,76 @@ impl<T> BlockSync<T> {
             self.peers.on_success(from, sent_short_response);
         }
         Some(from)
+    }
+
+    /// Stores verified blocks. Returns their number and their memory.
+    fn store_blocks(&mut self, peer: PeerId, good: Vec<(Height, ByteCount, T)>) -> (u64, u64) {
+        let (mut count, mut sum) = (0, 0);
+        for (height, bytes, block) in good {
+            let bytes = bytes.get() + BLOCK_OVERHEAD_BYTES;
+            (count, sum) = (count + 1, sum + bytes);
+            let is_ready = matches!(self.blocks.get(&height), Some(BlockState::Ready(_)));
+            if height >= self.next_height && !is_ready {
+                self.ready_bytes += bytes;
+                let ready = ReadyBlock { block, peer, bytes };
+                self.blocks.insert(height, BlockState::Ready(ready));
+            }
+        }
+        (count, sum)
+    }
+
+    /// Stores the valid blocks of a response whose rest, of this length, cannot be verified yet. The
+    /// rest proves nothing, and the peer's score does not change.
+    pub fn on_deferred(
+        &mut self,
+        id: RequestId,
+        good: Vec<(Height, ByteCount, T)>,
+        rest: ByteCount,
+    ) {
+        let Some(request) = self.requests.get_mut(&id).filter(|one| one.is_verifying()) else {
+            return;
+        };
+        request.state = RequestState::Deferred { bytes: rest.get() };
+        let peer = request.peer;
+        self.store_blocks(peer, good);
+    }
+
+    /// Reports whether the rest of a response is still deferred. It is dropped if its peer fails or
+    /// disconnects.
+    pub fn is_deferred(&self, id: RequestId) -> bool {
+        self.requests.get(&id).is_some_and(Request::is_deferred)
+    }
+
+    /// Records that the deferred rest of a response is being verified.
+    pub fn resume(&mut self, id: RequestId) {
+        if let Some(request) = self.requests.get_mut(&id)
+            && let RequestState::Deferred { bytes } = request.state
+        {
+            request.state = RequestState::Verifying { bytes };
+        }
+    }
+
+    /// Drops all ready blocks of a peer if its block of this height is invalid. Returns the peer.
+    pub fn reject_if(
+        &mut self,
+        height: Height,
+        now: Tick,
+        is_invalid: impl FnOnce(&T) -> bool,
+    ) -> Option<PeerId> {
+        let peer = match self.blocks.get(&height)? {
+            BlockState::Ready(ready) if is_invalid(&ready.block) => ready.peer,
+            _ => return None,
+        };
+        self.blocks.retain(|_, state| match state {
+            BlockState::Ready(ready) if ready.peer == peer => {
+                self.ready_bytes -= ready.bytes;
+                false
+            }
+            _ => true,
+        });
+        self.peers.on_failure(peer, now, RETRY_DELAY_MICROS);
+        self.mark_late(peer);
+        Some(peer)
     }
 
     /// Removes and returns the block of this height, if it is ready.
@@ -467,8 +534,18 @@ impl Request {
     const fn deadline(&self) -> Option<Tick> {
         match self.state {
             RequestState::Open { deadline } => Some(deadline),
-            RequestState::Late | RequestState::Verifying { .. } => None,
+            RequestState::Late | RequestState::Verifying { .. } | RequestState::Deferred { .. } => {
+                None
+            }
         }
+    }
+
+    const fn has_response(&self) -> bool {
+        self.is_verifying() || self.is_deferred()
+    }
+
+    const fn is_deferred(&self) -> bool {
+        matches!(self.state, RequestState::Deferred { .. })
     }
 
     const fn is_verifying(&self) -> bool {

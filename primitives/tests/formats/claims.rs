@@ -182,7 +182,7 @@ fn invalid_proof_file_reports_the_cause() {
         Err(ChainProofError::BlockMismatch { .. })
     ));
     let mut newer = file.encode();
-    newer[6] = 2;
+    newer[6] = 3;
     let message = ChainProof::decode(&newer).unwrap_err().to_string();
     assert!(message.contains("newer version"), "{message}");
 }

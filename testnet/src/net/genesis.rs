@@ -32,6 +32,7 @@ pub(crate) fn document(
         chain_id: chain_id.clone(),
         time,
         consensus,
+        membership: None,
     })
     .replacen(LIFETIME_DEFAULT, LIFETIME_BLOCKS, 1);
     for index in 0..DEVELOPMENT_ACCOUNT_COUNT {

@@ -10,7 +10,6 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_genesis::{ConsensusKind, Genesis};
-use pyralog_keys::{EncryptOptions, EncryptRandomness, KdfCost, Keystore, Password};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Amount, SecretKey, SignBytes, TimestampMs};
@@ -22,7 +21,6 @@ use crate::observer::{Observations, Observer};
 pub(crate) const MEMBER_COUNT: usize = 3;
 
 const CHAIN: &str = "failover";
-const PASSWORD: &str = "password";
 /// Short, so that the validator always has something to sign.
 const BLOCK_INTERVAL: &str = "empty_block_interval = \"50ms\"";
 
@@ -94,7 +92,7 @@ impl FailoverNet {
     fn prepare_node(&self, node: usize, node_count: usize, genesis: &str) -> Node {
         let sandbox = Sandbox::new();
         let key = validator_key(node.saturating_sub(MEMBER_COUNT - 1));
-        sandbox.write("home/keys/validator.json", &keystore(&key));
+        let password_file = sandbox.write_key("validator", &key);
         let seed = encode_hex(&*node_key(node).to_seed());
         sandbox.write(&format!("home/{CHAIN}/node.key"), &seed);
         let address = |port, node| socket(self.ip, port, node);
@@ -109,7 +107,7 @@ impl FailoverNet {
             .arg(sandbox.write("genesis.toml", genesis))
             .arg("--validator-key=validator")
             .arg("--password-file")
-            .arg(sandbox.write("password", PASSWORD))
+            .arg(password_file)
             .set(&format!("rpc.listen={}", address(RPC_PORT, node)))
             .set(&format!("metrics.listen={}", address(METRICS_PORT, node)))
             .set(&format!("p2p.listen={}", address(P2P_PORT, node)))
@@ -255,22 +253,12 @@ fn node_key(node: usize) -> SecretKey {
     SecretKey::from_seed(blake3::hash(format!("node {node}").as_bytes()).as_bytes())
 }
 
-fn keystore(key: &SecretKey) -> String {
-    let options = EncryptOptions {
-        path: None,
-        description: "validator".parse().unwrap(),
-        cost: KdfCost::MIN,
-        randomness: EncryptRandomness::from_bytes(&[0; EncryptRandomness::BYTES]),
-    };
-    let keystore = Keystore::encrypt(key, &Password::new(PASSWORD).unwrap(), options);
-    keystore.unwrap().to_json()
-}
-
 fn genesis_document(engine: ConsensusKind, validator_count: usize) -> String {
     let document = new_document(&NewDocument {
         chain_id: CHAIN.parse().unwrap(),
         time: TimestampMs::new(1_780_000_000_000),
         consensus: engine,
+        membership: None,
     });
     let section = "[consensus]\n";
     let mut document = document.replacen(section, &format!("{section}{BLOCK_INTERVAL}\n"), 1);

@@ -43,6 +43,7 @@ pub(crate) fn document(chain_id: &str, time: TimestampMs, consensus: ConsensusKi
         chain_id: chain_id.parse().unwrap(),
         time,
         consensus,
+        membership: None,
     });
     let address = Account::development(0).address();
     text.push_str(&account_entry(&address, Amount::from_tokens(100)));

@@ -112,7 +112,7 @@ fn new_ledger(genesis: &Genesis, memory: &Memory) -> Ledger<Memory> {
     let mut tree = StateTree::default();
     tree.update(&state.tree_changes());
     let tip = Tip::genesis(genesis, tree);
-    Ledger::new(genesis, tip, memory.clone(), MEMORY_MAX)
+    Ledger::new(tip, memory.clone(), MEMORY_MAX)
 }
 
 /// Executes the block of this height, and compares the results with the stored ones.

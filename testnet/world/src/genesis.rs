@@ -32,6 +32,8 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
         let public_key = key(number).public_key();
         GenesisValidator {
             name: format!("v{number}").parse().expect("a short word"),
+            operator: None,
+            commission: pyralog_primitives::BasisPoints::ZERO,
             public_key,
             stake: Amount::from_tokens(1),
             possession: key(number).sign(&SignBytes::proof_of_possession(CHAIN, &public_key)),
@@ -42,6 +44,7 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
         time: START_TIME,
         consensus: Consensus::with_defaults(kind),
         parameters: Parameters::default(),
+        membership: None,
         accounts: (0..SENDER_COUNT).map(account).collect(),
         validators: (0..validators).map(validator).collect(),
         bootstrap: Vec::new(),

@@ -142,7 +142,7 @@ impl<E: Engine> Node<E> {
         let (guard, _) = opened.map_err(|error| error.to_string())?;
         let key = SecretKey::from_seed(&self.key.to_seed());
         let signer = LocalSigner::new(hash, key, guard);
-        let executor = self.store.executor(genesis);
+        let executor = self.store.executor();
         let settings = Settings {
             genesis: hash,
             drift_max: genesis.parameters().time_drift_max,

@@ -91,9 +91,9 @@ impl Store {
     }
 
     /// Returns an executor that starts from the durable state.
-    pub(crate) fn executor(&self, genesis: &Genesis) -> Executor<State> {
+    pub(crate) fn executor(&self) -> Executor<State> {
         let state = self.state.clone();
-        let ledger = Ledger::new(genesis, self.tip.clone(), state, MEMORY_MAX);
+        let ledger = Ledger::new(self.tip.clone(), state, MEMORY_MAX);
         Executor::new(ledger, self.blocks.last().cloned())
     }
 

@@ -156,6 +156,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             TimerKind::Engine(timer) => timer.height() > done,
             TimerKind::Sync | TimerKind::Status | TimerKind::StartupSync => true,
         });
+        self.resume_deferred();
         self.apply_synced_block()?;
         self.start_height_if_ready()?;
         self.check_startup_sync()

@@ -6,7 +6,9 @@ use pyralog_consensus::{Engine, Input};
 use pyralog_disk::Disk;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{BlockCount, ByteCount, DurationMs, Height};
-use pyralog_sync::{BlocksResponse, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse};
+use pyralog_sync::{
+    BlocksResponse, KnownValidators, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse,
+};
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Violation};
@@ -90,8 +92,33 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 from,
                 count,
                 genesis: self.settings.genesis,
-                validators: Arc::clone(&self.current.validators),
+                validators: self.known_validators(),
                 blocks,
+            }));
+        }
+    }
+
+    fn known_validators(&self) -> KnownValidators {
+        KnownValidators {
+            height: self.current.height,
+            current: Arc::clone(&self.current.validators),
+            next: Arc::clone(&self.current.next_validators),
+        }
+    }
+
+    /// Verifies the deferred responses whose validators are known by now.
+    pub(super) fn resume_deferred(&mut self) {
+        self.deferred_responses
+            .retain(|request, _| self.sync.is_deferred(*request));
+        let validators = self.known_validators();
+        let due = self
+            .deferred_responses
+            .extract_if(.., |_, rest| rest.is_verifiable(&validators));
+        for (request, rest) in due {
+            self.sync.resume(request);
+            self.commands.push(Command::Verify(BlocksResponse {
+                validators: validators.clone(),
+                ..rest.response
             }));
         }
     }
@@ -102,15 +129,22 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             request,
             valid_blocks: good,
             violation,
+            deferred,
         } = response;
         let good = good.into_iter().map(|one| (one.height, one.bytes, one));
-        let is_false = violation.is_some();
-        let now = self.now.tick;
-        let peer = self
-            .sync
-            .on_verified(request, good.collect(), is_false, now);
-        if let (Some(peer), Some(violation)) = (peer, violation) {
-            self.report(peer, Violation::Sync(violation));
+        if let Some(rest) = deferred {
+            let bytes = ByteCount::new(rest.response.blocks.len() as u64);
+            self.sync.on_deferred(request, good.collect(), bytes);
+            self.deferred_responses.insert(request, *rest);
+            self.resume_deferred();
+        } else {
+            let (is_invalid, now) = (violation.is_some(), self.now.tick);
+            let peer = self
+                .sync
+                .on_verified(request, good.collect(), is_invalid, now);
+            if let (Some(peer), Some(violation)) = (peer, violation) {
+                self.report(peer, Violation::Sync(violation));
+            }
         }
         self.apply_synced_block()?;
         self.start_height_if_ready()?;
@@ -163,6 +197,17 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Uses the synced block of the next height, if it is ready and the stage permits it.
     pub(super) fn apply_synced_block(&mut self) -> Result<(), Halt> {
         let height = self.current.height;
+        // The block may have been verified in advance, with a set that has been replaced since.
+        let has_wrong_validators = |block: &VerifiedBlock| {
+            block.body.block.header.validators_root != self.current.validators.root()
+        };
+        if let Some(peer) = self
+            .sync
+            .reject_if(height, self.now.tick, has_wrong_validators)
+        {
+            let violation = pyralog_sync::Violation::WrongValidators(height);
+            self.report(peer, Violation::Sync(violation));
+        }
         let is_open = match self.stage {
             Stage::Deciding => self.certified_height != Some(height),
             Stage::Decided(_) => true,

@@ -31,7 +31,7 @@ impl BlockBuilder {
     pub(crate) fn new(genesis: &Rc<Genesis>) -> Self {
         let store = Store::new(genesis);
         Self {
-            executor: store.executor(genesis),
+            executor: store.executor(),
             store,
             genesis: Rc::clone(genesis),
         }
@@ -85,11 +85,15 @@ impl BlockBuilder {
     }
 
     fn validators(&self) -> ValidatorSet {
-        self.genesis.validator_set()
+        self.executor.ledger().rules().validators.current.clone()
     }
 
     fn numbers(&self) -> impl Iterator<Item = u8> + use<> {
-        0..u8::try_from(self.validators().count()).unwrap()
+        let validators = self.validators();
+        let count = validators.count();
+        (0..)
+            .filter(move |number| validators.find(&address(*number)).is_some())
+            .take(count)
     }
 
     /// Creates a certificate for this block with the votes of all validators.

@@ -86,7 +86,7 @@ pub(crate) struct Node<E> {
 impl<E: Engine> Node<E> {
     pub(crate) fn new(number: u8, genesis: &Rc<Genesis>) -> Self {
         let store = Store::new(genesis);
-        let executor = store.executor(genesis);
+        let executor = store.executor();
         Self {
             number,
             genesis: Rc::clone(genesis),
@@ -119,7 +119,7 @@ impl<E: Engine> Node<E> {
         let address = key(self.number).public_key().address();
         let (guard, _) = Guard::open(guard, hash, address).map_err(|error| error.to_string())?;
         let signer = LocalSigner::new(hash, key(self.number), guard);
-        self.executor = self.store.executor(&self.genesis);
+        self.executor = self.store.executor();
         self.pending_commits.clear();
         self.paused_events.clear();
         self.started_at = now;

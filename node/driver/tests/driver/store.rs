@@ -82,9 +82,9 @@ impl Store {
     }
 
     /// Creates an executor that continues this chain.
-    pub(crate) fn executor(&self, genesis: &Genesis) -> Executor<State> {
+    pub(crate) fn executor(&self) -> Executor<State> {
         let state = self.state.clone();
-        let ledger = Ledger::new(genesis, self.tip.clone(), state, MEMORY_MAX);
+        let ledger = Ledger::new(self.tip.clone(), state, MEMORY_MAX);
         Executor::new(ledger, self.blocks.last().cloned())
     }
 

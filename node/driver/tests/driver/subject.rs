@@ -1,8 +1,10 @@
 //! The validator under test, one of four, with peers whose messages a test chooses.
 
+use std::rc::Rc;
+
 use pyralog_consensus::{Engine, Statement};
 use pyralog_driver::{Event, NetworkMessage, Recipients};
-use pyralog_genesis::ConsensusKind;
+use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, Height};
@@ -49,11 +51,15 @@ impl<E: Engine> Subject<E> {
     }
 
     pub(crate) fn with_engine(make: impl FnOnce(Address) -> E) -> Self {
-        let genesis = genesis(ConsensusKind::Pbft, 4);
-        let builder = BlockBuilder::new(&genesis);
+        Self::with_genesis(&genesis(ConsensusKind::Pbft, 4), make)
+    }
+
+    /// Creates a subject in a network of four validators.
+    pub(crate) fn with_genesis(genesis: &Rc<Genesis>, make: impl FnOnce(Address) -> E) -> Self {
+        let builder = BlockBuilder::new(genesis);
         let primary = builder.proposer(height(1));
         let own = u8::from(primary == 0);
-        let mut node = Node::new(own, &genesis);
+        let mut node = Node::new(own, genesis);
         let sent = node.start(make(address(own)), 0).unwrap();
         let others = (0..4).filter(|number| *number != own && *number != primary);
         Self {

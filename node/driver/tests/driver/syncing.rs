@@ -15,12 +15,12 @@ use crate::subject::Subject;
 
 /// Number of blocks by which the subject is behind.
 const MISSING_BLOCK_COUNT: usize = 20;
-const TIP: Height = Height::new(20);
+pub(crate) const TIP: Height = Height::new(20);
 
 /// Forges the blocks of a response, which contains at least one.
-type Forge<'a> = &'a dyn Fn(Vec<FinalBlock>) -> Vec<FinalBlock>;
+pub(crate) type Forge<'a> = &'a dyn Fn(Vec<FinalBlock>) -> Vec<FinalBlock>;
 
-type PbftSubject = Subject<pyralog_pbft::Pbft>;
+pub(crate) type PbftSubject = Subject<pyralog_pbft::Pbft>;
 
 fn lagging_subject() -> PbftSubject {
     let mut subject = Subject::synced();
@@ -34,7 +34,7 @@ fn announce(subject: &mut PbftSubject, peer: u8, height: Height) {
 
 /// Runs until the subject has all blocks. The responses of the liar are forged. Returns the
 /// number of requests.
-fn run_sync(subject: &mut PbftSubject, liar: Option<u8>, forge: Forge<'_>) -> usize {
+pub(crate) fn run_sync(subject: &mut PbftSubject, liar: Option<u8>, forge: Forge<'_>) -> usize {
     let mut count = 0;
     for peer in subject.peers.clone() {
         announce(subject, peer, TIP);

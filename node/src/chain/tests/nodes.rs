@@ -103,7 +103,7 @@ impl TestNetwork {
         let head = crate::node::load_chain_head(&replica).unwrap();
         let metrics = Arc::new(Metrics::new("test"));
         let store = Arc::clone(replica.store());
-        let pool = pool::start(genesis, Limits::default(), &head, &store, &metrics).unwrap();
+        let pool = pool::start(Limits::default(), &head, &store, &metrics).unwrap();
         let pool_news = pool.events;
         let key = key(node.number);
         let own = PeerId::new(key.public_key());
@@ -138,6 +138,7 @@ impl TestNetwork {
             network: Some(Channels::open(open)),
             proposer: Some(proposer),
             is_takeover: false,
+            skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),
@@ -290,6 +291,8 @@ pub(super) fn genesis(kind: ConsensusKind, nodes: u32, senders: u32) -> Genesis 
         let public_key = key(number).public_key();
         GenesisValidator {
             name: format!("v{number}").parse().unwrap(),
+            operator: None,
+            commission: pyralog_primitives::BasisPoints::ZERO,
             public_key,
             stake: Amount::from_tokens(1),
             possession: key(number).sign(&SignBytes::proof_of_possession(CHAIN, &public_key)),
@@ -316,6 +319,7 @@ pub(super) fn genesis(kind: ConsensusKind, nodes: u32, senders: u32) -> Genesis 
         time: TIME,
         consensus,
         parameters: Parameters::default(),
+        membership: None,
         accounts: (0..senders).map(account).collect(),
         validators: (0..nodes).map(validator).collect(),
         bootstrap: Vec::new(),

@@ -172,7 +172,7 @@ impl FullNode {
         let head = crate::node::load_chain_head(&replica).unwrap();
         let metrics = Arc::new(Metrics::new("test"));
         let store = Arc::clone(replica.store());
-        let pool = pool::start(genesis, Limits::default(), &head, &store, &metrics).unwrap();
+        let pool = pool::start(Limits::default(), &head, &store, &metrics).unwrap();
         let disks = ["even", "odd"].map(|name| FileDisk::open(&directory.join(name)).unwrap());
         let (stop, stopped) = watch::channel(false);
         let (feed, syncing) = (Arc::new(Feed::new(head)), Arc::new(SyncStatus::default()));
@@ -197,6 +197,7 @@ impl FullNode {
             network: Some(channels),
             proposer: None,
             is_takeover: false,
+            skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),

@@ -513,6 +513,7 @@ fn blocks_finalized_without_sync_are_not_returned() {
     for height in 1..=3 {
         let ready = ReadyBlock {
             block: (height, true),
+            peer: peer_id(0),
             bytes: 10,
         };
         let height = Height::new(height);
@@ -545,4 +546,27 @@ fn unsolicited_blocks_are_dropped() {
     assert_eq!(asked, Some((get.from, get.count)));
     let twice = world.sync.on_blocks(get.to, get.request, bytes, tick);
     assert_eq!(twice, None);
+}
+
+#[test]
+fn deferred_response_proves_nothing_and_cannot_be_withdrawn() {
+    let mut world = World::new(1, &[Kind::Honest]);
+    let (tick, bytes) = (world.tick(), ByteCount::new(10));
+    let sync = &mut world.sync;
+    let get = *sync.poll_requests(tick).last().unwrap();
+    sync.on_blocks(get.to, get.request, bytes, tick).unwrap();
+    sync.on_deferred(get.request, Vec::new(), bytes);
+    assert_eq!(
+        sync.poll_requests(tick),
+        [],
+        "it still counts as a request to the peer"
+    );
+    assert_eq!(sync.on_blocks(get.to, get.request, bytes, tick), None);
+    assert!(sync.is_deferred(get.request) && sync.has_block(get.from));
+    sync.on_disconnected(get.to);
+    assert!(!sync.is_deferred(get.request) && !sync.has_block(get.from));
+    assert_eq!(
+        (sync.highest_known_height().get(), sync.buffered_bytes()),
+        (0, 0)
+    );
 }

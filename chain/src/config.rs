@@ -1,0 +1,91 @@
+//! Parameters and validator sets in force.
+//!
+//! A network with a membership stores both in its state. In other networks they are those of
+//! genesis.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_genesis::{Genesis, Membership, MembershipParameters, Parameters};
+use pyralog_primitives::Amount;
+use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::governance::{Release, Upgrade};
+use pyralog_primitives::validators::ValidatorSet;
+use serde::Serialize;
+
+/// Parameters and upgrades that apply to the next block.
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
+pub struct ChainConfig {
+    /// Limits of blocks and transactions.
+    pub parameters: Parameters,
+    /// Rules by which the validators change; `None` if they are fixed.
+    pub membership: Option<Membership>,
+    /// Upgrade whose height is above that of the next block.
+    pub scheduled_upgrade: Option<Upgrade>,
+    /// Latest upgrade whose height is reached.
+    pub active_upgrade: Option<Upgrade>,
+}
+
+impl Canonical for ChainConfig {
+    const ENCODED_BYTES_MAX: usize = Membership::ENCODED_BYTES_MAX + 256;
+}
+
+impl ChainConfig {
+    pub(crate) fn of(genesis: &Genesis) -> Self {
+        Self {
+            parameters: *genesis.parameters(),
+            membership: genesis.membership().cloned(),
+            scheduled_upgrade: None,
+            active_upgrade: None,
+        }
+    }
+
+    /// Returns the upgrade that keeps this release from executing the next block.
+    pub fn missing_upgrade(&self, running: Release) -> Option<Upgrade> {
+        self.active_upgrade
+            .filter(|upgrade| running < upgrade.release)
+    }
+
+    pub(crate) fn state_deposit(&self) -> Amount {
+        let membership = self.membership.as_ref();
+        membership.map_or(Amount::ZERO, Membership::state_deposit)
+    }
+
+    /// Returns the number of transactions that an account may send in a block, if this limit
+    /// replaces the base fee.
+    pub(crate) fn free_transactions_per_block(&self) -> Option<u64> {
+        match &self.membership.as_ref()?.parameters {
+            MembershipParameters::Members(parameters) => {
+                Some(parameters.free_transactions_per_block).filter(|count| *count > 0)
+            }
+            MembershipParameters::Stake(_) => None,
+        }
+    }
+}
+
+/// Validator sets after the block of height *h*. That block has elected `next`.
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
+pub struct ValidatorSets {
+    /// Validators of height *h*.
+    pub last: ValidatorSet,
+    /// Validators of height *h* + 1.
+    pub current: ValidatorSet,
+    /// Validators of height *h* + 2.
+    pub next: ValidatorSet,
+    /// Number of changes of the set up to `last`.
+    pub transition_count: u64,
+}
+
+impl Canonical for ValidatorSets {
+    const ENCODED_BYTES_MAX: usize = 3 * ValidatorSet::ENCODED_BYTES_MAX + 8;
+}
+
+impl ValidatorSets {
+    pub(crate) fn of(genesis: &Genesis) -> Self {
+        let set = genesis.validator_set();
+        Self {
+            last: set.clone(),
+            current: set.clone(),
+            next: set,
+            transition_count: 0,
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Tests of slashing, with numbers computed by hand.
+
+use pyralog_chain::membership::ValidatorStatus;
+use pyralog_genesis::StakeParameters;
+use pyralog_primitives::{BasisPoints, BlockCount, TimestampMs};
+
+use super::actions::{TOKEN, delegate, double_vote, redelegate, report, undelegate, validator};
+use super::network::{Network, SECOND, set_of, short_staking, staking_genesis};
+
+const DELEGATOR: usize = 4;
+
+/// Returns a network whose validators have 80%, 10%, 6% and 4% of the power. The first proposes.
+fn network_with(parameters: &StakeParameters) -> Network {
+    let mut network = Network::new(staking_genesis(
+        parameters,
+        5,
+        &[80_000, 10_000, 6000, 4000],
+    ));
+    network.proposer = Some(validator(0));
+    network
+}
+
+fn include_evidence(network: &mut Network, accused: usize, height: u64) {
+    network.evidence = vec![double_vote(network.hash(), accused, height)];
+    network.run_block();
+}
+
+#[test]
+fn small_offender_loses_minimum_once() {
+    let mut network = network_with(&short_staking());
+    network.run_to(2);
+    network.submit(DELEGATOR, report(&double_vote(network.hash(), 3, 2)));
+    let fee = network.run_block().receipts[0].fee_paid.get();
+    // 9 × 4%² is 1.44%, so 5% of 4,000 are slashed. The reporter receives 5% of those 200.
+    assert_eq!(network.stake(3), 3800 * TOKEN);
+    assert_eq!(network.balance(DELEGATOR), 1_000_010 * TOKEN - fee);
+    assert_eq!(network.economy().burned.get(), 190 * TOKEN);
+    assert_eq!(
+        network.validator_state(3).status,
+        ValidatorStatus::Tombstoned
+    );
+
+    include_evidence(&mut network, 3, 1);
+    assert_eq!(network.stake(3), 3800 * TOKEN);
+    let rest = set_of(&[(0, 80_000), (1, 10_000), (2, 6000)]);
+    assert_eq!(*network.current_set(), rest);
+}
+
+#[test]
+fn correlated_offence_raises_earlier_slash() {
+    let mut network = network_with(&short_staking());
+    network.run_to(1);
+    // 9 × 10%² = 9%.
+    include_evidence(&mut network, 1, 1);
+    assert_eq!(network.stake(1), 9100 * TOKEN);
+    // 9 × (10% + 6%)² = 23.04%.
+    include_evidence(&mut network, 2, 1);
+    assert_eq!(network.stake(1), 7696 * TOKEN);
+    assert_eq!(network.stake(2), 46_176 * TOKEN / 10);
+    // The proposer receives 5% of 900 and of 1,382.4, and nothing of the raise by 1,404.
+    assert_eq!(network.balance(0), 100_011_412 * TOKEN / 100);
+    assert_eq!(network.economy().burned.get(), 357_228 * TOKEN / 100);
+}
+
+#[test]
+fn validator_cannot_lower_its_slash_by_leaving_before_the_offence() {
+    let mut network = network_with(&short_staking());
+    network.proposer = Some(validator(1));
+    network.run_to(8);
+    network.submit(0, undelegate(0, Some(79_000 * TOKEN)));
+    network.run_to(12);
+    // At height 12 it has 1,000 of 21,000, so it loses the minimum. At height 11 it had 80%.
+    include_evidence(&mut network, 0, 12);
+    assert_eq!(network.stake(0), 950 * TOKEN);
+    include_evidence(&mut network, 0, 11);
+    assert_eq!(network.stake(0), 0);
+    let before = network.balance(0);
+    network.run_to(115);
+    assert_eq!(network.balance(0), before);
+}
+
+/// Returns a network at height 110 in which 200 tokens were undelegated from validator 3, and 400
+/// redelegated to validator 2. They left at height 2, so they count as bonded until height 11.
+fn network_with_departed_stake(offence_height: u64) -> Network {
+    let mut network = network_with(&short_staking());
+    network.submit(DELEGATOR, delegate(3, 600 * TOKEN));
+    network.run_block();
+    network.submit(DELEGATOR, undelegate(3, Some(200 * TOKEN)));
+    network.submit(DELEGATOR, redelegate(3, 2, None));
+    network.run_to(20);
+    include_evidence(&mut network, 3, offence_height);
+    let slashed_at_once = network.stake(2);
+    network.run_to(110);
+    assert_eq!(network.stake(2), slashed_at_once);
+    network
+}
+
+#[test]
+fn stake_bonded_at_offence_is_slashed_after_leaving() {
+    let mut network = network_with_departed_stake(11);
+    let before = network.balance(DELEGATOR);
+    network.run_block();
+    assert_eq!(network.balance(DELEGATOR) - before, 190 * TOKEN);
+    assert_eq!(network.stake(2), 6380 * TOKEN);
+    assert_eq!(network.economy().burned.get(), (190 + 10 + 20) * TOKEN);
+}
+
+#[test]
+fn stake_that_left_before_offence_is_not_slashed() {
+    let mut network = network_with_departed_stake(12);
+    let before = network.balance(DELEGATOR);
+    network.run_block();
+    assert_eq!(network.balance(DELEGATOR) - before, 200 * TOKEN);
+    assert_eq!(network.stake(2), 6400 * TOKEN);
+    assert_eq!(network.economy().burned.get(), 190 * TOKEN);
+}
+
+#[test]
+fn offline_validator_is_jailed_after_half_of_window() {
+    let mut network = network_with(&StakeParameters {
+        downtime_window_blocks: BlockCount::new(300),
+        downtime_slash: BasisPoints::saturating(100),
+        ..short_staking()
+    });
+    network.offline.insert(validator(3));
+    // Blocks 2 to 151 count 150 missed blocks.
+    network.run_to(151);
+    assert_eq!(
+        network.validator_state(3).status,
+        ValidatorStatus::Candidate
+    );
+    let time = network.run_block().block.header.time;
+    let until = TimestampMs::new(time.get() + 600 * SECOND);
+    let status = network.validator_state(3).status;
+    assert_eq!(status, ValidatorStatus::Jailed { until });
+    assert_eq!(network.stake(3), 3960 * TOKEN);
+    assert_eq!(network.economy().burned.get(), 40 * TOKEN);
+}
+
+#[test]
+fn small_validator_is_not_jailed_before_its_turn_to_propose() {
+    let mut network = network_with(&StakeParameters {
+        downtime_window_blocks: BlockCount::new(150),
+        ..short_staking()
+    });
+    network.offline.insert(validator(3));
+    // With 4% of the power it may wait 100 blocks for a turn, more than half of the window.
+    network.run_to(101);
+    assert_eq!(
+        network.validator_state(3).status,
+        ValidatorStatus::Candidate
+    );
+    network.run_block();
+    assert_ne!(
+        network.validator_state(3).status,
+        ValidatorStatus::Candidate
+    );
+}

@@ -1,0 +1,79 @@
+//! `pyralog stake …`
+
+use clap::{Args, Subcommand};
+use pyralog_primitives::Amount;
+
+use super::SendOptions;
+use crate::account_ref::AccountRef;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum StakeCommand {
+    /// Bond tokens to a validator
+    #[command(after_help = "\
+Delegated tokens earn rewards, and are slashed if the validator misbehaves.
+
+Examples:
+  pyralog stake delegate pyr1… 500 --from alice --wait")]
+    Delegate {
+        /// Validator: the address of its consensus key
+        validator: AccountRef,
+        /// Amount in tokens
+        amount: Amount,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Start unbonding; the tokens return when the unbonding period ends
+    #[command(after_help = "\
+Examples:
+  pyralog stake undelegate pyr1… 200 --from alice --wait
+  pyralog stake undelegate pyr1… --all --from alice")]
+    Undelegate {
+        /// Validator: the address of its consensus key
+        validator: AccountRef,
+        #[command(flatten)]
+        amount: StakeAmount,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Move stake to another validator without unbonding it
+    #[command(after_help = "\
+Until the unbonding period ends, the stake cannot move again, and offences of
+both validators can slash it.
+
+Examples:
+  pyralog stake redelegate pyr1… pyr1… 200 --from alice --wait")]
+    Redelegate {
+        /// Validator that has the stake
+        source: AccountRef,
+        /// Validator that receives it
+        destination: AccountRef,
+        #[command(flatten)]
+        amount: StakeAmount,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Withdraw the rewards of all delegations
+    #[command(after_help = "\
+Examples:
+  pyralog stake withdraw --from alice --wait")]
+    Withdraw(SendOptions),
+    /// Show the delegations, rewards and unbondings of an account
+    #[command(after_help = "\
+Examples:
+  pyralog stake show alice")]
+    Show {
+        /// Account: an address, or the name of a local key
+        account: AccountRef,
+    },
+}
+
+/// Part of a delegation, or all of it.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct StakeAmount {
+    /// Amount in tokens
+    pub(crate) amount: Option<Amount>,
+    /// Take all stake that can be moved
+    #[arg(long)]
+    all: bool,
+}

@@ -1,0 +1,292 @@
+//! `pyralog gov …`: submits proposals, votes, and shows the results.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use pyralog_chain::ActionError;
+use pyralog_chain::membership::{OpenProposals, ProposalState, ProposalStatus};
+use pyralog_console::{Row, format_rows};
+use pyralog_genesis::{MembershipKind, format_time};
+use pyralog_primitives::action::{Action, Name};
+use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade};
+use pyralog_primitives::staking::Registration;
+use pyralog_primitives::state::StateKey;
+use pyralog_primitives::{ParameterValue, ProposalId};
+use serde_json::json;
+
+use super::json_file;
+use super::membership_state::MembershipState;
+use super::transactions::send;
+use crate::account_ref::AccountRef;
+use crate::args::{GovCommand, ProposeCommand};
+use crate::context::Context;
+use crate::error::CliError;
+
+pub(super) fn run(verb: &GovCommand, context: &Context<'_>) -> Result<(), CliError> {
+    match verb {
+        GovCommand::Propose(verb) => propose(verb, context),
+        GovCommand::Vote {
+            proposal,
+            option,
+            sending,
+        } => {
+            let (proposal, option) = (*proposal, *option);
+            send(
+                Action::Governance(GovernanceAction::Vote { proposal, option }),
+                None,
+                sending,
+                context,
+            )
+        }
+        GovCommand::Show { proposal } => show(*proposal, context),
+        GovCommand::List => list(context),
+        GovCommand::Parameters => show_parameters(context),
+    }
+}
+
+fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError> {
+    let address = |account: &AccountRef| account.address(|| context.keyring());
+    let read =
+        |path: &Path| json_file::read(path, "pyralog validator sign-registration", context.console);
+    let mut recipient = None;
+    let (change, options) = match verb {
+        ProposeCommand::Text(proposal) => (ProposalContent::Text, proposal),
+        ProposeCommand::CancelUpgrade(proposal) => (ProposalContent::CancelUpgrade, proposal),
+        ProposeCommand::Set {
+            name,
+            value,
+            proposal,
+        } => {
+            let (value, name) = (check_parameter(name, value, context)?, name.clone());
+            (ProposalContent::SetParameter { name, value }, proposal)
+        }
+        ProposeCommand::Spend {
+            to,
+            amount,
+            proposal,
+        } => {
+            recipient = Some(to);
+            (
+                ProposalContent::TreasurySpend {
+                    to: address(to)?,
+                    amount: *amount,
+                },
+                proposal,
+            )
+        }
+        ProposeCommand::Upgrade {
+            release,
+            height,
+            proposal,
+        } => {
+            let (release, height) = (*release, *height);
+            (
+                ProposalContent::Upgrade(Upgrade { release, height }),
+                proposal,
+            )
+        }
+        ProposeCommand::AddMember {
+            registration,
+            power,
+            proposal,
+        } => {
+            let (registration, power) = (read(registration)?, *power);
+            (
+                ProposalContent::AddMember {
+                    registration,
+                    power,
+                },
+                proposal,
+            )
+        }
+        ProposeCommand::RemoveMember {
+            validator,
+            proposal,
+        } => {
+            let validator = address(validator)?;
+            (ProposalContent::RemoveMember { validator }, proposal)
+        }
+        ProposeCommand::ReplaceMember {
+            validator,
+            registration,
+            proposal,
+        } => {
+            let (validator, registration) = (address(validator)?, read(registration)?);
+            (
+                ProposalContent::ReplaceMember {
+                    validator,
+                    registration,
+                },
+                proposal,
+            )
+        }
+    };
+    let action = GovernanceAction::SubmitProposal {
+        title: options.title.clone(),
+        content: Box::new(change),
+    };
+    send(
+        Action::Governance(action),
+        recipient,
+        &options.sending,
+        context,
+    )
+}
+
+/// Parses and checks the value of a parameter. The chain checks it too, but its failure code does not name the bounds.
+fn check_parameter(
+    name: &Name,
+    text: &str,
+    context: &Context<'_>,
+) -> Result<ParameterValue, CliError> {
+    let MembershipState {
+        config, membership, ..
+    } = MembershipState::open(context)?;
+    let checked = membership
+        .kind()
+        .parse_value(name.as_str(), text)
+        .and_then(|value| {
+            membership.with_parameter(&config.parameters, name.as_str(), value)?;
+            Ok(value)
+        });
+    checked.map_err(|problem| CliError::Parameter {
+        name: name.clone(),
+        problem: Box::new(problem),
+    })
+}
+
+fn read_proposal(state: &MembershipState, proposal: ProposalId) -> Result<ProposalState, CliError> {
+    state.require(
+        StateKey::Proposal { proposal },
+        &format!("proposal {proposal}"),
+    )
+}
+
+fn show(proposal: ProposalId, context: &Context<'_>) -> Result<(), CliError> {
+    let state = MembershipState::open(context)?;
+    let (record, kind) = (read_proposal(&state, proposal)?, state.membership.kind());
+    let mut rows: Vec<Row> = vec![
+        ("proposal", proposal.to_string()),
+        ("title", record.title.to_string()),
+        ("proposer", record.proposer.to_string()),
+    ];
+    rows.extend(content_rows(&record.content, kind));
+    rows.push(("status", status_text(&record)));
+    let totals = record.totals;
+    // With staking, the votes are counted only at the end.
+    if totals.eligible.get() > 0 {
+        rows.extend([
+            ("yes", format!("{} of {}", totals.yes, totals.eligible)),
+            ("no", totals.no.to_string()),
+            ("abstain", totals.abstain.to_string()),
+            ("veto", totals.veto.to_string()),
+        ]);
+    }
+    let view = json!({ "id": proposal, "proposal": record, "height": state.height });
+    Ok(context.console.print(&format_rows(&rows), &view)?)
+}
+
+/// Describes all that a proposal changes, because its title may say anything.
+fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
+    let joining = |registration: &Registration| {
+        [
+            ("adds", registration.key.address().to_string()),
+            ("  name", registration.name.to_string()),
+            ("  operator", registration.operator.to_string()),
+        ]
+    };
+    match content {
+        ProposalContent::Text => vec![("changes", "nothing".to_owned())],
+        ProposalContent::SetParameter { name, value } => {
+            let quantity = kind.quantity(name.as_str(), *value);
+            let value = quantity.map_or_else(|| value.to_string(), |quantity| quantity.to_string());
+            vec![("sets", format!("{name} to {value}"))]
+        }
+        ProposalContent::TreasurySpend { to, amount } => {
+            vec![("pays", format!("{amount} tokens to {to}"))]
+        }
+        ProposalContent::Upgrade(upgrade) => vec![("requires", upgrade_text(*upgrade))],
+        ProposalContent::CancelUpgrade => vec![("cancels", "the scheduled upgrade".to_owned())],
+        ProposalContent::AddMember {
+            registration,
+            power,
+        } => [
+            &joining(registration)[..],
+            &[("  power", power.to_string())],
+        ]
+        .concat(),
+        ProposalContent::RemoveMember { validator } => vec![("removes", validator.to_string())],
+        ProposalContent::ReplaceMember {
+            validator,
+            registration,
+        } => [
+            &[("removes", validator.to_string())],
+            &joining(registration)[..],
+        ]
+        .concat(),
+    }
+}
+
+fn upgrade_text(upgrade: Upgrade) -> String {
+    format!("release {} from height {}", upgrade.release, upgrade.height)
+}
+
+fn status_text(record: &ProposalState) -> String {
+    match record.status {
+        ProposalStatus::Voting => format!("voting until {}", format_time(record.voting_end)),
+        ProposalStatus::Queued { until } => format!("passed; queued until {}", format_time(until)),
+        ProposalStatus::Executed { height } => format!("executed in block {height}"),
+        ProposalStatus::Failed { code } => match ActionError::from_code(code) {
+            Some(error) => format!("passed, but failed: {error}"),
+            None => format!("passed, but failed with code {code}"),
+        },
+        ProposalStatus::Rejected => "rejected".to_owned(),
+        ProposalStatus::NoQuorum => "no quorum; the deposit is burned".to_owned(),
+        ProposalStatus::Vetoed => "vetoed; the deposit is burned".to_owned(),
+    }
+}
+
+fn list(context: &Context<'_>) -> Result<(), CliError> {
+    let state = MembershipState::open(context)?;
+    let proposals: OpenProposals = state.require(StateKey::OpenProposals, "the open proposals")?;
+    let (mut text, mut views) = (String::new(), Vec::new());
+    for open in proposals.open.iter() {
+        let (id, record) = (open.proposal, read_proposal(&state, open.proposal)?);
+        let _ = writeln!(text, "{id}  {}  {}", record.status.as_str(), record.title);
+        views.push(json!({ "id": id, "proposal": record }));
+    }
+    if views.is_empty() {
+        context.console.info("no proposal is open");
+    }
+    Ok(context.console.print(
+        &text,
+        &json!({ "proposals": views, "height": state.height }),
+    )?)
+}
+
+fn show_parameters(context: &Context<'_>) -> Result<(), CliError> {
+    let MembershipState {
+        config, membership, ..
+    } = MembershipState::open(context)?;
+    let mut rows: Vec<Row> = vec![("membership", membership.kind().as_str().to_owned())];
+    for entry in membership.entries(&config.parameters) {
+        let bounds = match entry.bounds {
+            Some([min, max]) => format!("{min} to {max}"),
+            None => "fixed".to_owned(),
+        };
+        rows.push((
+            entry.name,
+            format!("{:10}  {bounds}", entry.value.to_string()),
+        ));
+    }
+    let upgrades = [
+        ("active upgrade", config.active_upgrade),
+        ("scheduled upgrade", config.scheduled_upgrade),
+    ];
+    rows.extend(
+        upgrades
+            .into_iter()
+            .filter_map(|(name, upgrade)| Some((name, upgrade_text(upgrade?)))),
+    );
+    Ok(context.console.print(&format_rows(&rows), &config)?)
+}

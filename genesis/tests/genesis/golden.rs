@@ -11,12 +11,13 @@ use serde_json::{Value, json};
 
 use crate::support::parse;
 
-const DOCUMENTS: [(&str, &str); 2] = [
+const DOCUMENTS: [(&str, &str); 3] = [
     ("solo.toml", include_str!("../../testdata/solo.toml")),
     (
         "four-validators.toml",
         include_str!("../../testdata/four-validators.toml"),
     ),
+    ("staking.toml", include_str!("../../testdata/staking.toml")),
 ];
 
 fn vector(file: &str, genesis: &Genesis) -> Value {

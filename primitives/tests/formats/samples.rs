@@ -5,22 +5,25 @@ use pyralog_primitives::block::{Block, Header, Seal, evidence_root, tx_root};
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
+use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade, VoteOption};
 use pyralog_primitives::merkle::{
     ConsistencyProof, Extension, InclusionProof, MountainRange, Peaks,
 };
 use pyralog_primitives::receipt::{Attribute, Event, Outcome, Receipt};
+use pyralog_primitives::staking::{Registration, StakingAction};
 use pyralog_primitives::state::{
     AccountState, ChainState, JournalState, MissedBlocksState, NamespaceState, NotarizationState,
     OffenceState, StateKey,
 };
 use pyralog_primitives::state_proof::{FoundLeaf, StateProof};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
+use pyralog_primitives::validator_set_proof::{ValidatorSetProof, ValidatorSetTransition};
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::vote::{Evidence, SignedProposal, Vote, VoteKind, VotedValue};
 use pyralog_primitives::{
     Amount, BlockCount, BlockId, Compute, Domain, FailureCode, GenesisHash, Height, LeafCount,
-    LeafIndex, Nonce, ParametersHash, Round, SecretKey, SignBytes, StateRoot, TimestampMs,
-    VotingPower, WorkNonce,
+    LeafIndex, Nonce, ParameterValue, ParametersHash, ProposalId, Round, SecretKey, SignBytes,
+    StateRoot, TimestampMs, VotingPower, WorkNonce,
 };
 
 pub(crate) fn genesis() -> GenesisHash {
@@ -98,6 +101,103 @@ pub(crate) fn keeper_body() -> TransactionBody {
         actions: List::new(actions).unwrap(),
         work: None,
         ..body()
+    }
+}
+
+/// Returns a transaction with each action of a membership.
+pub(crate) fn membership_body() -> TransactionBody {
+    let [operator, validator] = [1, 11].map(|number| key(number).public_key().address());
+    let registration = Registration::sign(genesis(), "Erin".parse().unwrap(), &key(11), operator);
+    let (amount, commission) = (Amount::from_tokens(5), "2.5%".parse().unwrap());
+    let staking = [
+        StakingAction::CreateValidator {
+            registration: Box::new(registration.clone()),
+            commission,
+            amount,
+        },
+        StakingAction::EditValidator {
+            validator,
+            name: None,
+            commission: Some(commission),
+        },
+        StakingAction::Unjail { validator },
+        StakingAction::Delegate { validator, amount },
+        StakingAction::Undelegate {
+            validator,
+            amount: None,
+        },
+        StakingAction::Redelegate {
+            source: validator,
+            destination: operator,
+            amount: Some(amount),
+        },
+        StakingAction::WithdrawRewards,
+    ];
+    let contents = [
+        ProposalContent::Text,
+        ProposalContent::SetParameter {
+            name: Name::new("quorum").unwrap(),
+            value: ParameterValue::new(4000),
+        },
+        ProposalContent::TreasurySpend {
+            to: operator,
+            amount,
+        },
+        ProposalContent::Upgrade(Upgrade {
+            release: "1.4.0".parse().unwrap(),
+            height: Height::new(900),
+        }),
+        ProposalContent::CancelUpgrade,
+        ProposalContent::AddMember {
+            registration: registration.clone(),
+            power: VotingPower::new(10),
+        },
+        ProposalContent::RemoveMember { validator },
+        ProposalContent::ReplaceMember {
+            validator,
+            registration,
+        },
+    ];
+    let proposals = contents.map(|content| GovernanceAction::SubmitProposal {
+        title: "A".parse().unwrap(),
+        content: Box::new(content),
+    });
+    let vote = GovernanceAction::Vote {
+        proposal: ProposalId::new(3),
+        option: VoteOption::Veto,
+    };
+    let governance = proposals.into_iter().chain([vote]).map(Action::Governance);
+    let report = Action::ReportEvidence {
+        evidence: Box::new(evidence()),
+    };
+    let actions = staking
+        .into_iter()
+        .map(Action::Staking)
+        .chain(governance)
+        .chain([report]);
+    TransactionBody {
+        actions: List::new(actions.collect()).unwrap(),
+        work: None,
+        ..body()
+    }
+}
+
+/// Returns a set proof with one transition. It shows the format, and does not verify.
+pub(crate) fn validator_set_proof() -> ValidatorSetProof {
+    let ChainProof {
+        header,
+        certificate,
+        ..
+    } = chain_proof();
+    let transition = ValidatorSetTransition {
+        header,
+        certificate,
+        validators: validators(),
+        next_validators: solo_validator(),
+    };
+    ValidatorSetProof {
+        transitions: List::new(vec![transition]).unwrap(),
+        validators: solo_validator(),
     }
 }
 
@@ -498,6 +598,16 @@ macro_rules! for_each_sample {
             "transaction_body_of_keeper",
             TransactionBody,
             samples::keeper_body()
+        );
+        $visit!(
+            "transaction_body_of_membership",
+            TransactionBody,
+            samples::membership_body()
+        );
+        $visit!(
+            "validator_set_proof",
+            pyralog_primitives::validator_set_proof::ValidatorSetProof,
+            samples::validator_set_proof()
         );
         $visit!("transaction", Transaction, samples::transaction());
         $visit!("receipt", Receipt, samples::receipt());

@@ -12,7 +12,7 @@ use pyralog_guard::{ImportError, InterchangeError};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::DecodeError;
-use pyralog_primitives::{Address, BadSignature, GenesisHash, Hash, Height, WeakKey};
+use pyralog_primitives::{Address, Amount, BadSignature, GenesisHash, Hash, Height, WeakKey};
 use pyralog_timestamp::CertificateFileError;
 use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
@@ -265,6 +265,14 @@ pub(crate) enum CliError {
     InvalidResponse { what: String, problem: DecodeError },
     #[error("the validators of this network are fixed: its genesis has no [membership] section")]
     NoMembership,
+    #[error("cannot spend {amount} tokens: the treasury has {treasury}")]
+    TreasuryTooLow { amount: Amount, treasury: Amount },
+    #[error("cannot add {file}: {field}: {problem}")]
+    InvalidGentx {
+        file: String,
+        field: String,
+        problem: Box<Problem>,
+    },
     #[error("cannot set {name}: {problem}; `pyralog gov parameters` lists the parameters")]
     Parameter {
         name: Name,

@@ -64,9 +64,11 @@ impl CommandError for CliError {
             | Self::Member(_)
             | Self::ReadDatabase(_)
             | Self::VerifyDatabase(_) => Exit::Io,
-            Self::MemberDir(_) | Self::NewMistakes(_) | Self::NoChainId | Self::NoPeerList => {
-                Exit::Config
-            }
+            Self::MemberDir(_)
+            | Self::InvalidGentx { .. }
+            | Self::NewMistakes(_)
+            | Self::NoChainId
+            | Self::NoPeerList => Exit::Config,
             Self::Keystore { problem, .. } => exit_of_keystore(problem),
             Self::KeyExists { .. }
             | Self::NoSuchKey { .. }
@@ -85,6 +87,7 @@ impl CommandError for CliError {
             | Self::GenesisMismatch { .. }
             | Self::NotFound { .. }
             | Self::NoMembership
+            | Self::TreasuryTooLow { .. }
             | Self::Parameter { .. }
             | Self::InvalidJsonFile { .. }
             | Self::InvalidEvidence { .. }

@@ -9,6 +9,7 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::{Amount, BasisPoints, BlockCount, DurationMs, ParameterValue};
 
 use crate::collector::ErrorCollector;
+use crate::errors::GenesisError;
 use crate::limits::{Limit, PARAMETER_LIMITS};
 use crate::parameters::{Parameters, within_u64};
 use crate::problem::Problem;
@@ -311,8 +312,8 @@ pub enum ParameterError {
         max: Quantity,
     },
     /// The value contradicts another parameter.
-    #[error("the value contradicts another parameter: {0}")]
-    Inconsistent(String),
+    #[error("the value contradicts another parameter: {} would be invalid", .0.field)]
+    Inconsistent(Box<GenesisError>),
 }
 
 impl Membership {
@@ -397,8 +398,13 @@ impl Membership {
         rules::check_changed_parameters(&shared.map(Some), &mut report);
         let drafted: Vec<_> = membership_numbers.iter().copied().map(Some).collect();
         rules::check_membership_parameters(kind, &drafted, &mut report);
-        let checked = report.finish();
-        checked.map_err(|errors| ParameterError::Inconsistent(errors.to_string()))?;
+        if let Some(error) = report
+            .finish()
+            .err()
+            .and_then(|errors| errors.iter().next().cloned())
+        {
+            return Err(ParameterError::Inconsistent(Box::new(error)));
+        }
         let membership = Self {
             parameters: MembershipParameters::from_numbers(kind, membership_numbers),
             bounds: self.bounds.clone(),

@@ -68,6 +68,8 @@ impl Quantity {
     }
 
     /// Returns the number in the smallest unit.
+    ///
+    /// Bare integer: its unit varies.
     pub const fn number(self) -> u128 {
         self.number
     }

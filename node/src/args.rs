@@ -63,7 +63,7 @@ pub struct Args {
     /// a member directory from `pyralog cluster create`
     #[arg(long, value_name = "DIR", requires = "validator_key")]
     pub(crate) failover: Option<PathBuf>,
-    /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that
+    /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that, and pass it at each start
     #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT", requires = "genesis")]
     pub(crate) skip_upgrade: Option<Height>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657

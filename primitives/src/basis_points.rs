@@ -26,6 +26,8 @@ impl BasisPoints {
     pub const MAX: Self = Self(WHOLE);
 
     /// Creates a fraction of this many basis points, at most 100%.
+    ///
+    /// Bare integer: this is a constructor.
     pub fn saturating(points: u128) -> Self {
         Self(u16::try_from(points).map_or(WHOLE, |points| points.min(WHOLE)))
     }

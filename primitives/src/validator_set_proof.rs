@@ -103,6 +103,8 @@ impl ValidatorSetProof {
     /// Builds a proof for a certificate by `validators`, from the first set of `history`.
     /// `history` returns the transitions of the chain by index; `count` of them are below the height
     /// of the certificate. Returns `None` if `count` is 0, or the proof would need too many transitions.
+    ///
+    /// Bare integer: the count and the indexes are positions in a list.
     pub fn build<E>(
         certificate: &Certificate,
         count: u64,

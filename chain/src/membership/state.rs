@@ -136,6 +136,8 @@ impl ValidatorState {
     }
 
     /// Returns the tokens that some of its shares are worth.
+    ///
+    /// Bare integer: shares have no unit; their value depends on the validator.
     pub fn tokens_from_shares(&self, shares: u128) -> Amount {
         Amount::new(pro_rata(
             self.stake.get(),
@@ -218,6 +220,8 @@ pub struct DelegatorState {
 
 impl DelegatorState {
     /// Returns the shares of a validator that the account has.
+    ///
+    /// Bare integer: shares have no unit; their value depends on the validator.
     pub fn shares(&self, validator: Address) -> u128 {
         let mut all = self.delegations.iter();
         all.find(|one| one.validator == validator)
@@ -225,6 +229,8 @@ impl DelegatorState {
     }
 
     /// Returns the shares of a validator that came by redelegations that are still pending.
+    ///
+    /// Bare integer: shares have no unit; their value depends on the validator.
     pub fn locked_shares(&self, validator: Address) -> u128 {
         let locked = self.unbondings.iter().map(|entry| match entry.target {
             UnbondingTarget::Validator {
@@ -271,6 +277,8 @@ pub struct Unbonding {
 
 impl Unbonding {
     /// Returns the part of its tokens or shares that remains after a slash of the source.
+    ///
+    /// Bare integer: it is a number of tokens or of shares.
     pub fn remaining(&self, number: u128, slash: Option<Slash>) -> u128 {
         let fraction = self.pending_fraction(slash);
         fraction.map_or(number, |fraction| {

@@ -15,7 +15,7 @@ Delegated tokens earn rewards, and are slashed if the validator misbehaves.
 Examples:
   pyralog stake delegate pyr1… 500 --from alice --wait")]
     Delegate {
-        /// Validator: the address of its consensus key
+        /// Validator: its address from `pyralog query validators`
         validator: AccountRef,
         /// Amount in tokens
         amount: Amount,
@@ -24,11 +24,14 @@ Examples:
     },
     /// Start unbonding; the tokens return when the unbonding period ends
     #[command(after_help = "\
+If the operator keeps less than self_stake_min, its validator becomes inactive.
+
 Examples:
   pyralog stake undelegate pyr1… 200 --from alice --wait
   pyralog stake undelegate pyr1… --all --from alice")]
+    #[command(override_usage = "pyralog stake undelegate --from <KEY> <VALIDATOR> <AMOUNT|--all>")]
     Undelegate {
-        /// Validator: the address of its consensus key
+        /// Validator: its address from `pyralog query validators`
         validator: AccountRef,
         #[command(flatten)]
         amount: StakeAmount,
@@ -42,10 +45,14 @@ both validators can slash it.
 
 Examples:
   pyralog stake redelegate pyr1… pyr1… 200 --from alice --wait")]
+    #[command(
+        override_usage = "pyralog stake redelegate --from <KEY> <SOURCE> <DEST> <AMOUNT|--all>"
+    )]
     Redelegate {
         /// Validator that has the stake
         source: AccountRef,
         /// Validator that receives it
+        #[arg(value_name = "DEST")]
         destination: AccountRef,
         #[command(flatten)]
         amount: StakeAmount,

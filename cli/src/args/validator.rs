@@ -30,7 +30,7 @@ Examples:
 Examples:
   pyralog validator unjail validator --from operator --wait")]
     Unjail {
-        /// Validator: the name or the address of its consensus key
+        /// Validator: its address from `pyralog query validators`, or the name of the local consensus key
         validator: AccountRef,
         #[command(flatten)]
         sending: SendOptions,
@@ -42,7 +42,7 @@ Examples:
 Examples:
   pyralog validator status pyr1…")]
     Status {
-        /// Validator: the name or the address of its consensus key
+        /// Validator: its address from `pyralog query validators`, or the name of the local consensus key
         validator: AccountRef,
     },
     /// Sign a registration for joining a consortium
@@ -82,7 +82,7 @@ pub(crate) struct CreateValidator {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").args(["name", "commission"]).required(true).multiple(true)))]
 pub(crate) struct EditValidator {
-    /// Validator: the name or the address of its consensus key
+    /// Validator: its address from `pyralog query validators`, or the name of the local consensus key
     pub(crate) validator: AccountRef,
     /// New display name
     #[arg(long)]

@@ -92,7 +92,10 @@ fn save(height: Height, index: usize, file: &Path, context: &Context<'_>) -> Res
         _ => None,
     });
     let found = block.evidence.iter().chain(reported).nth(index);
-    let what = format!("evidence {index}");
+    let what = match index {
+        0 => "evidence of double-signing".to_owned(),
+        _ => format!("evidence with index {index}"),
+    };
     let evidence = *found.ok_or(CliError::NotFound { what, height })?;
     let accused = evidence.accused();
     let validators = node.request(PyralogClient::validators)?.validators;

@@ -40,9 +40,12 @@ pub(super) fn new(args: &NewGenesis, console: &Console) -> Result<(), CliError> 
         staged.publish_new()?;
     }
     let shown = path.display();
+    let next = match args.membership {
+        None => format!("add-validator {shown} --name NAME --key KEY --stake TOKENS"),
+        Some(_) => format!("collect {shown} FILE…    # files from `pyralog genesis gentx`"),
+    };
     console.info(format_args!(
-        "wrote {shown}. The document needs at least one validator:\n  \
-         pyralog genesis add-validator {shown} --name NAME --key KEY --stake TOKENS"
+        "wrote {shown}. The document needs at least one validator:\n  pyralog genesis {next}"
     ));
     Ok(console.print("", &view)?)
 }

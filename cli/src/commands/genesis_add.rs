@@ -155,6 +155,22 @@ pub(super) fn collect(file: &Path, paths: &[PathBuf], console: &Console) -> Resu
             &after,
             &(entry + &operator_lines(gentx.operator, gentx.commission)),
         );
+        let change = DocumentChange {
+            file,
+            before: &before,
+            after: after.clone(),
+        };
+        change.check().map_err(|error| match error {
+            CliError::NewMistakes(mut mistakes) => {
+                let GenesisError { field, problem, .. } = mistakes.swap_remove(0);
+                CliError::InvalidGentx {
+                    file: input::display_name(path),
+                    field,
+                    problem: Box::new(problem),
+                }
+            }
+            other => other,
+        })?;
         added.push(gentx);
     }
     let lines = added.iter().map(|one| {

@@ -4,14 +4,14 @@ use std::fmt::Write;
 use std::path::Path;
 
 use pyralog_chain::ActionError;
-use pyralog_chain::membership::{OpenProposals, ProposalState, ProposalStatus};
+use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalStatus};
 use pyralog_console::{Row, format_rows};
 use pyralog_genesis::{MembershipKind, format_time};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade};
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::{ParameterValue, ProposalId};
+use pyralog_primitives::{Amount, ParameterValue, ProposalId};
 use serde_json::json;
 
 use super::json_file;
@@ -65,6 +65,7 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
             amount,
             proposal,
         } => {
+            check_treasury(*amount, context)?;
             recipient = Some(to);
             (
                 ProposalContent::TreasurySpend {
@@ -155,6 +156,15 @@ fn check_parameter(
     })
 }
 
+fn check_treasury(amount: Amount, context: &Context<'_>) -> Result<(), CliError> {
+    let Economy { treasury, .. } =
+        MembershipState::open(context)?.require(StateKey::Economy, "the treasury")?;
+    if amount > treasury {
+        return Err(CliError::TreasuryTooLow { amount, treasury });
+    }
+    Ok(())
+}
+
 fn read_proposal(state: &MembershipState, proposal: ProposalId) -> Result<ProposalState, CliError> {
     state.require(
         StateKey::Proposal { proposal },
@@ -181,6 +191,8 @@ fn show(proposal: ProposalId, context: &Context<'_>) -> Result<(), CliError> {
             ("abstain", totals.abstain.to_string()),
             ("veto", totals.veto.to_string()),
         ]);
+    } else if record.status == ProposalStatus::Voting && kind == MembershipKind::Stake {
+        rows.push(("votes", "counted when voting ends".to_owned()));
     }
     let view = json!({ "id": proposal, "proposal": record, "height": state.height });
     Ok(context.console.print(&format_rows(&rows), &view)?)

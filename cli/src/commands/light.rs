@@ -1,5 +1,7 @@
 //! `pyralog light verify`: verifies a proof offline.
 
+use std::fmt;
+
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
@@ -51,6 +53,16 @@ struct SignerView<'a> {
     name: &'a str,
     address: Address,
     power: VotingPower,
+}
+
+impl fmt::Display for SignerView<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name {
+            // Only the validators of genesis have a name that is known offline.
+            "" => self.address.fmt(f),
+            name => write!(f, "{name} ({})", self.address),
+        }
+    }
 }
 
 /// Verified proof, and what others say about its blocks.
@@ -199,7 +211,7 @@ fn signer_views<'a>(
         let mut all = genesis.validators().iter();
         let named = all.find(|validator| validator.public_key == member.key);
         SignerView {
-            name: named.map_or("joined later", |validator| validator.name.as_str()),
+            name: named.map_or("", |validator| validator.name.as_str()),
             address: member.key.address(),
             power: member.power,
         }
@@ -227,7 +239,7 @@ fn proof_text(claim: &Claim, view: &ProvedView<'_>) -> String {
         ("power signed", format!("{signed} of {total}")),
     ];
     let signers = view.signed_by.iter();
-    by.extend(signers.map(|signer| ("signed by", format!("{} ({})", signer.name, signer.address))));
+    by.extend(signers.map(|signer| ("signed by", signer.to_string())));
     rows.extend(by);
     format_rows(&rows)
 }

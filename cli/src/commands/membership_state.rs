@@ -59,7 +59,7 @@ impl MembershipState {
     pub(super) fn validator(&self, validator: Address) -> Result<ValidatorState, CliError> {
         self.require(
             StateKey::Validator { validator },
-            &format!("validator {validator}"),
+            &format!("validator with the consensus key of {validator}"),
         )
     }
 }

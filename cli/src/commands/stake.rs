@@ -26,6 +26,13 @@ pub(super) fn run(verb: &StakeCommand, context: &Context<'_>) -> Result<(), CliE
             sending,
         } => {
             let (validator, amount) = (address(validator)?, *amount);
+            let status = MembershipState::open(context)?.validator(validator)?.status;
+            if status != ValidatorStatus::Candidate {
+                let status = status.as_str();
+                context.console.warn(format_args!(
+                    "the validator is {status}, so its stake earns nothing"
+                ));
+            }
             (StakingAction::Delegate { validator, amount }, sending)
         }
         StakeCommand::Undelegate {

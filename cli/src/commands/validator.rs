@@ -95,6 +95,7 @@ fn show_status(validator: Address, context: &Context<'_>) -> Result<(), CliError
         ValidatorStatus::Jailed { until } => {
             format!("jailed; can unjail from {}", format_time(until))
         }
+        ValidatorStatus::Inactive => "inactive; delegate more, then unjail it".to_owned(),
         other => other.as_str().to_owned(),
     };
     let mut rows: Vec<Row> = vec![

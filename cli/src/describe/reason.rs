@@ -37,7 +37,6 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "wrong_journal_type" => "`pyralog query journal NAME` shows who may write",
         "already_notarized" => "`pyralog query notarization DIGEST` shows when and by whom",
         "balance_below_deposit"
-        | "unsupported_action"
         | "below_delegation_min"
         | "commission_too_low"
         | "commission_raised_too_fast"
@@ -67,6 +66,9 @@ fn remedy(reason: &str) -> Option<&'static str> {
         | "amount_exceeds_delegation"
         | "redelegation_pending"
         | "no_stake" => "`pyralog stake show ACCOUNT` lists its stake",
+        "unsupported_action" => {
+            "staking needs the kind `stake`; a consortium admits members by `pyralog gov propose`"
+        }
         "remainder_too_small" => "pass --all",
         "redelegation_to_source" => "choose another destination",
         "invalid_registration" => {
@@ -79,7 +81,7 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "too_many_proposals" | "unknown_proposal" | "voting_closed" => {
             "`pyralog gov list` lists the open proposals"
         }
-        "treasury_too_low" => "the table chain.supply has the treasury",
+        "treasury_too_low" => "propose a smaller amount",
         "upgrade_height_passed" => "`pyralog status` shows the current height",
         "invalid_power" => "pass another --power",
         "too_large" => "store the data elsewhere and notarize its hash",

@@ -286,7 +286,7 @@ fn invalid_arguments_are_reported() {
         (
             "add-account net.toml pyr1oops 1",
             2,
-            "is not a valid address",
+            "the checksum does not match",
         ),
         (
             &format!("add-account net.toml {upper} 1"),

@@ -194,8 +194,8 @@ fn other_files_and_versions_are_distinguished() {
         verify(&shell, other).assert_error(1, "a.proof is not a proof file");
     }
     let mut newer = good.clone();
-    newer[6] = 2;
-    verify(&shell, &newer).assert_error(1, "unsupported version 2 of the proof file a.proof");
+    newer[6] = 3;
+    verify(&shell, &newer).assert_error(1, "unsupported version 3 of the proof file a.proof");
     for length in [6, 7, 8, 100, good.len() - 1] {
         let cut = verify(&shell, &good[..length]);
         cut.assert_error(1, "the input is truncated");

@@ -22,8 +22,8 @@ use super::clock::Clock;
 use super::committer::CommitRequest;
 use super::feed::Feed;
 use super::halt::Halt;
+use super::membership::{check_upgrade, log_rules};
 use super::proposal_delay::BuildRequest;
-use super::upgrade::check_upgrade;
 use crate::pool::{MempoolUpdate, PoolHandle};
 
 /// Work for the ledger, processed in order.
@@ -119,6 +119,7 @@ impl Execution {
     }
 
     async fn finalize(&mut self, body: &FullBlock, certificate: Certificate) -> Result<(), Halt> {
+        let rules_before = self.executor.ledger().rules().clone();
         let finalized = self.executor.finalize(body, certificate);
         let FinalizedBlock {
             batch,
@@ -127,6 +128,7 @@ impl Execution {
             rules,
             next,
         } = finalized.map_err(Halt::Finalize)?;
+        log_rules(Some(&rules_before), &rules, self.proposer);
         self.update_metrics(&batch, &rules.validators.last);
         let followed = MempoolUpdate {
             height: batch.block.header.height,

@@ -51,10 +51,10 @@ mod engine;
 mod execution;
 mod feed;
 mod halt;
+mod membership;
 mod proposal_delay;
 #[cfg(test)]
 mod tests;
-mod upgrade;
 mod verifier;
 
 use std::sync::Arc;
@@ -150,7 +150,9 @@ where
 {
     /// Starts the threads that decide, execute and commit blocks.
     pub(crate) fn start_threads(self) -> Result<Vec<NamedThread>, ChainStartError> {
-        upgrade::check_upgrade(&self.replica.ledger.rules().config, self.skipped_upgrade)?;
+        let rules = self.replica.ledger.rules();
+        membership::check_upgrade(&rules.config, self.skipped_upgrade)?;
+        membership::log_rules(None, rules, self.proposer);
         let last = last_block(&self.replica)?;
         let store = Arc::clone(self.replica.store());
         let executor = Executor::new(self.replica.ledger, last);

@@ -264,6 +264,7 @@ async fn join_after_start(nodes: &[Node]) {
     node.wait_for_status(INITIAL_COUNT, "status active voting power 1000 of 5000")
         .await;
     nodes[0].wait_for_block_of(INITIAL_COUNT).await;
+    assert!(node.process.stderr().contains("this validator has joined"));
 }
 
 async fn jail_and_return(nodes: &mut [Node]) {

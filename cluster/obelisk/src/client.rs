@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::id::{BatchSize, ScarabBatch, ScarabId};
 use crate::protocol::{ErrorCode, Request, Response};
@@ -126,24 +126,20 @@ impl Client {
         {
             return Ok(id);
         }
-        let refill = async {
-            // The lock makes one caller send the request while the others wait for its batch.
-            let mut buffer = self.buffer.lock().await;
-            loop {
-                if let Some(id) = buffer.next_id() {
-                    return Ok(id);
-                }
-                let size = buffer.refill_size();
-                let request = Request::ScarabIds { size };
-                if let Response::ScarabIds { first } = self.send(request).await? {
-                    buffer.refill(first, size);
-                }
+        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        // The lock makes one caller send the request while the others wait for its batch.
+        let buffer = timeout_at(deadline, self.buffer.lock()).await;
+        let mut buffer = buffer.map_err(|_| ClientError::Timeout)?;
+        loop {
+            if let Some(id) = buffer.next_id() {
+                return Ok(id);
             }
-        };
-        // Limits the time that a caller waits for the lock and for its own request
-        // together.
-        let result = timeout(REQUEST_TIMEOUT, refill).await;
-        result.unwrap_or(Err(ClientError::Timeout))
+            let size = buffer.refill_size();
+            let request = Request::ScarabIds { size };
+            if let Response::ScarabIds { first } = self.send(request, deadline).await? {
+                buffer.refill(first, size);
+            }
+        }
     }
 
     /// Issues consecutive numbers of a sequence. Numbers of one worker ascend. After a
@@ -154,24 +150,28 @@ impl Client {
         size: BatchSize,
     ) -> Result<SequenceRange, ClientError> {
         let name = name.clone();
-        match self.send(Request::SequenceNumbers { size, name }).await? {
+        let request = Request::SequenceNumbers { size, name };
+        match self.send(request, Instant::now() + REQUEST_TIMEOUT).await? {
             Response::SequenceNumbers { first } => Ok(SequenceRange::new(first, size)),
             Response::ScarabIds { .. } | Response::Error(_) => Err(ClientError::Timeout),
         }
     }
 
-    /// Sends a request to the workers until one issues ids. Never returns
-    /// [`Response::Error`].
-    async fn send(&self, request: Request) -> Result<Response, ClientError> {
-        let deadline = Instant::now() + REQUEST_TIMEOUT;
-        loop {
-            match self.send_to_each(&request).await {
-                Err(error) if error == ClientError::NoWorkers => return Err(error),
-                Err(error) if Instant::now() + RETRY_INTERVAL >= deadline => return Err(error),
-                Err(_) => sleep(RETRY_INTERVAL).await,
-                Ok(response) => return Ok(response),
+    /// Sends a request to the workers until one issues ids. At the deadline, returns the
+    /// error of the last attempt that has ended. Never returns [`Response::Error`].
+    async fn send(&self, request: Request, deadline: Instant) -> Result<Response, ClientError> {
+        let mut last_error = ClientError::Timeout;
+        let attempts = async {
+            loop {
+                match self.send_to_each(&request).await {
+                    Err(error) if error != ClientError::NoWorkers => last_error = error,
+                    result => return result,
+                }
+                sleep(RETRY_INTERVAL).await;
             }
-        }
+        };
+        let result = timeout_at(deadline, attempts).await;
+        result.unwrap_or(Err(last_error))
     }
 
     /// Sends a request to each worker once, until one issues ids: to the next worker as

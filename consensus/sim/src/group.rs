@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Maximum number of processes in a simulation: a `Group` has one bit for each.
-pub const PROCESS_COUNT_MAX: usize = 128;
+pub const PROCESS_COUNT_MAX: usize = 256;
 
 /// Id of a process. The first processes run the validator with the same number; twins have
 /// higher ids.
@@ -30,10 +30,9 @@ impl fmt::Display for ProcessId {
 
 impl fmt::Display for Group {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_most = self.0.count_ones() > u128::BITS / 2;
-        let listed = if is_most { !self.0 } else { self.0 };
+        let is_most = self.0[0].count_ones() + self.0[1].count_ones() > u128::BITS;
         let names = (0..PROCESS_COUNT_MAX).map(ProcessId);
-        let names = names.filter(|who| Self(listed).contains(*who));
+        let names = names.filter(|who| self.contains(*who) != is_most);
         let names: Vec<String> = names.map(|who| who.to_string()).collect();
         match (is_most, names.is_empty()) {
             (true, true) => f.write_str("all"),
@@ -46,30 +45,35 @@ impl fmt::Display for Group {
 
 /// Set of processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Group(u128);
+pub(crate) struct Group([u128; 2]);
 
 impl Group {
-    pub(crate) const ALL: Self = Self(u128::MAX);
+    pub(crate) const ALL: Self = Self([u128::MAX; 2]);
 
     pub(crate) const fn of(who: ProcessId) -> Self {
-        Self(1 << who.0)
+        Self([0; 2]).with(who)
     }
 
-    /// Creates a group from a bit mask.
+    /// Creates a group from a bit mask of the first 128 processes.
     pub(crate) const fn from_bits(bits: u128) -> Self {
-        Self(bits)
+        Self([bits, 0])
+    }
+
+    pub(crate) const fn with(mut self, who: ProcessId) -> Self {
+        self.0[who.0 / 128] |= 1 << (who.0 % 128);
+        self
     }
 
     pub(crate) const fn contains(self, who: ProcessId) -> bool {
-        self.0 >> who.0 & 1 == 1
+        self.0[who.0 / 128] >> (who.0 % 128) & 1 == 1
     }
 
     pub(crate) const fn difference(self, other: Self) -> Self {
-        Self(self.0 & !other.0)
+        self.intersection(Self([!other.0[0], !other.0[1]]))
     }
 
     pub(crate) const fn intersection(self, other: Self) -> Self {
-        Self(self.0 & other.0)
+        Self([self.0[0] & other.0[0], self.0[1] & other.0[1]])
     }
 }
 
@@ -84,6 +88,7 @@ mod tests {
         assert_eq!(shown(one), "v2");
         assert_eq!(shown(Group::from_bits(0b101)), "v0, v2");
         assert_eq!(shown(Group::ALL.difference(one)), "all but v2");
+        assert_eq!(shown(one.with(ProcessId(255))), "v2, v255");
         assert_eq!(shown(Group::ALL), "all");
         assert_eq!(shown(one.difference(one)), "nobody");
         assert!(Group::ALL.intersection(one).contains(ProcessId(2)));

@@ -250,7 +250,8 @@ fn draw_crashed(validators: usize, crashed: usize, rng: &mut Rng) -> Group {
 
 /// Returns a group of processes.
 fn group(indexes: &[usize]) -> Group {
-    Group::from_bits(indexes.iter().map(|index| 1u128 << index).sum())
+    let processes = indexes.iter().map(|index| ProcessId::new(*index));
+    processes.fold(Group::default(), Group::with)
 }
 
 /// Draws a combination of strategies that can make honest validators disagree.

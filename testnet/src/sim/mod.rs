@@ -240,7 +240,7 @@ mod tests {
             ("--engine pbft --validators 17 --full-nodes", "at most 16"),
             ("--engine solo --validators 2 --full-nodes", "at most 1"),
             ("--engine pbft --validators 0", "at least one validator"),
-            ("--engine pbft --validators 129", "at most 128"),
+            ("--engine pbft --validators 257", "at most 256"),
         ] {
             let words = std::iter::once("sim").chain(words.split(' '));
             let refused = run(&Program::parse_from(words).args).unwrap_err();

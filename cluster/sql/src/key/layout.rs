@@ -1,5 +1,7 @@
 //! Check that a row stands under the key that its values give.
 
+use std::fmt::{self, Write};
+
 use pyralog_primitives::text::encode_hex;
 use pyralog_records::{ColumnValues, Schema};
 
@@ -128,7 +130,32 @@ pub fn cell_text(type_name: &str, cell: &[u8]) -> Option<String> {
         return None;
     }
     let datum = decode_cell(&column_type, cell).ok()?;
-    Some(datum.to_string())
+    let mut text = BoundedText {
+        text: String::new(),
+        bytes_max: TEXT_BYTES_PER_CELL_BYTE * cell.len() + TEXT_BYTES_MIN,
+    };
+    write!(text, "{datum}").ok()?;
+    Some(text.text)
+}
+
+/// Limit of the text of an untrusted cell. Numbers in arrays and in `jsonb` may be 10,000 times as long
+/// as their cell. Too low: ordinary values are shown in hex.
+const TEXT_BYTES_PER_CELL_BYTE: usize = 48;
+const TEXT_BYTES_MIN: usize = 4096;
+
+/// Text whose writes fail beyond a length.
+struct BoundedText {
+    text: String,
+    bytes_max: usize,
+}
+
+impl Write for BoundedText {
+    fn write_str(&mut self, more: &str) -> fmt::Result {
+        if self.text.len() + more.len() > self.bytes_max {
+            return Err(fmt::Error);
+        }
+        self.text.write_str(more)
+    }
 }
 
 /// Reports whether the text of a `numeric` is not much longer than its cell. A few bytes can be a number
@@ -235,6 +262,18 @@ mod tests {
         assert!(!layout.matches(key.as_bytes(), &values[..=9]));
         key.push(&Datum::Int4(7), ColumnOrder::ASCENDING);
         assert!(!layout.matches(key.as_bytes(), &values));
+    }
+
+    #[test]
+    fn text_of_a_cell_is_bounded_by_its_length() {
+        for (type_name, short, long) in [
+            ("numeric[]", "{1,20}", "{1e131071}"),
+            ("jsonb", "[1, 20]", "[1e131071]"),
+        ] {
+            let text = |value| cell_text(type_name, &parse_cell(type_name, value).unwrap());
+            assert_eq!(text(short).as_deref(), Some(short));
+            assert_eq!(text(long), None);
+        }
     }
 
     #[test]

@@ -100,10 +100,17 @@ impl ConnectionFilter {
     fn check_host(&self, ip: IpAddr) -> Result<(), RejectReason> {
         let (host, subnet) = (Host::of(ip), Subnet::of(ip));
         let is_pending = |of: &&Connection| of.peer.is_none();
-        if self.inbound().filter(is_pending).count() >= INBOUND_PENDING_MAX {
+        // Exempt hosts have a reserve, so that a flood cannot lock them out.
+        let is_exempt = self.exempt_hosts.contains(&host);
+        let reserve = if is_exempt {
+            INBOUND_PENDING_MAX / 8
+        } else {
+            0
+        };
+        if self.inbound().filter(is_pending).count() >= INBOUND_PENDING_MAX + reserve {
             return Err(RejectReason::TooMany("pending inbound"));
         }
-        if self.exempt_hosts.contains(&host) {
+        if is_exempt {
             return Ok(());
         }
         let (peer_store, now) = (self.shared.peer_store(), self.shared.now());
@@ -410,6 +417,26 @@ mod tests {
         assert!(matches!(checked, Err(RejectReason::BlockedHost(_))));
         let checked = connection_filter.check_host([10, 0, 0, 2].into());
         assert!(checked.is_ok(), "a validator is there");
+    }
+
+    #[test]
+    fn pending_connections_of_others_do_not_lock_out_an_exempt_host() {
+        let exempt = IpAddr::from([10, 0, 0, 1]);
+        let mut filter =
+            connection_filter(PeerStore::default(), BTreeSet::from([Host::of(exempt)]));
+        for id in 0..INBOUND_PENDING_MAX {
+            let connection = Connection {
+                direction: Direction::Inbound,
+                ip: Some([10, 1, 0, 1].into()),
+                peer: None,
+            };
+            filter
+                .connections
+                .insert(ConnectionId::new_unchecked(id), connection);
+        }
+        let other = filter.check_host([10, 2, 0, 1].into());
+        assert!(matches!(other, Err(RejectReason::TooMany(_))));
+        assert!(filter.check_host(exempt).is_ok());
     }
 
     /// Accepts a connection from `10.0.subnet.last`, whose peer has the key `id`.

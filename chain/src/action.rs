@@ -7,6 +7,7 @@ use pyralog_primitives::state::{
     AccountState, JournalState, NamespaceState, NotarizationState, StateKey,
 };
 use pyralog_primitives::write_set::StateValue;
+use pyralog_primitives::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
 use pyralog_primitives::{Address, Amount, Hash, Height, LeafIndex, TimestampMs};
 
 use crate::action_error::{ActionError, ActionFailure};
@@ -15,6 +16,7 @@ use crate::fees::expect_within_supply;
 use crate::membership::MembershipExecutor;
 use crate::overlay::{Overlay, StateReader};
 use crate::rules::Rules;
+use crate::shielded;
 
 /// Executes the actions of one transaction. The sender's account is held outside the
 /// state until the transaction ends.
@@ -25,6 +27,7 @@ pub(crate) struct ActionExecutor<'a, R> {
     pub(crate) account: &'a mut AccountState,
     pub(crate) height: Height,
     pub(crate) time: TimestampMs,
+    pub(crate) fee_max: Amount,
 }
 
 impl<R: StateReader> ActionExecutor<'_, R> {
@@ -51,7 +54,59 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             Action::ReportEvidence { evidence } => {
                 self.with_membership(|executor, sender| executor.report_evidence(sender, evidence))
             }
+            Action::Shielded(action) => self.run_shielded(action),
+            Action::VerifyProof { statement, proof } => self.verify_proof(*statement, proof),
         }
+    }
+
+    /// Runs an action that has passed [`shielded::check`]. Only shielding can fail.
+    fn run_shielded(&mut self, action: &ShieldedAction) -> Result<Event, ActionFailure<R::Error>> {
+        match action.kind {
+            ShieldedKind::Shield { amount } => {
+                let left = self.account.balance.checked_sub(amount);
+                self.account.balance = left.ok_or(ActionError::BalanceTooLow)?;
+            }
+            ShieldedKind::Transfer => {}
+            ShieldedKind::Unshield { to, amount } if to == self.sender => {
+                self.account.balance =
+                    expect_within_supply(self.account.balance.checked_add(amount));
+            }
+            ShieldedKind::Unshield { to, amount } => {
+                let mut receiver = self.state.account(to)?;
+                receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
+                self.state.put_account(to, &receiver);
+            }
+        }
+        if action.deposit > Amount::ZERO {
+            if !matches!(action.kind, ShieldedKind::Shield { .. }) {
+                // The notes pay it, through the account of the sender.
+                self.account.balance =
+                    expect_within_supply(self.account.balance.checked_add(action.deposit));
+            }
+            self.with_membership(|executor, sender| {
+                executor.charge_deposit(sender, action.deposit)
+            })?;
+        }
+        let index = shielded::apply(self.state, self.height, action, self.fee_max)?;
+        Ok(events::shielded(self.sender, action.kind, index))
+    }
+
+    fn verify_proof(
+        &mut self,
+        statement: StatementId,
+        proof: &ProofWithInputs,
+    ) -> Result<Event, ActionFailure<R::Error>> {
+        let registered = self.rules.statements.get(statement);
+        let registered = registered.ok_or(ActionError::UnknownStatement)?;
+        let digest = proof.claim_digest(statement);
+        let key = StateKey::VerifiedClaim { digest };
+        if self.state.get(&key)?.is_some() {
+            return Err(ActionError::AlreadyVerified.into());
+        }
+        registered.verify(proof)?;
+        self.charge_if_new(&key)?;
+        self.state.put(key, &self.height);
+        Ok(events::verify_proof(statement, digest))
     }
 
     /// Runs a function that may change any account, including that of the sender.

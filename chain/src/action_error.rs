@@ -143,6 +143,22 @@ action_errors! {
         "the consortium has 256 members already",
     54 LastMember "last_member"
         "the last member cannot be removed",
+    55 UnknownStatement "unknown_statement"
+        "the statement is not registered",
+    56 InvalidPublicInputs "invalid_public_inputs"
+        "the public inputs are malformed, or belong to another statement",
+    57 InvalidProof "invalid_proof"
+        "invalid proof for this statement and these public inputs",
+    58 AlreadyVerified "already_verified"
+        "the chain has already verified this claim",
+    59 StatementExists "statement_exists"
+        "a statement with this id is already registered",
+    60 TooManyStatements "too_many_statements"
+        "the registry has 1,024 statements already",
+    61 InvalidVerifyingKey "invalid_verifying_key"
+        "the verifying key is malformed, degenerate, or has the wrong number of inputs",
+    62 DevelopmentKey "development_key"
+        "anybody can forge proofs for this development key; only chains whose id begins with dev- accept it",
 }
 
 impl ActionError {

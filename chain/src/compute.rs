@@ -6,7 +6,12 @@
 //! their number.
 
 use pyralog_primitives::action::Action;
+use pyralog_primitives::governance::{GovernanceAction, ProposalContent};
+use pyralog_primitives::transaction::TransactionBody;
+use pyralog_primitives::zk::ProofWithInputs;
 use pyralog_primitives::{Compute, Hash};
+use pyralog_zk::groth16::verify_compute;
+use pyralog_zk::stark::{AirId, OptionsId, air_compute};
 
 /// Cost of reading and writing the sender's account, and of the receipt. Too low: blocks
 /// full of cheap actions take longer than the compute limit allows.
@@ -23,6 +28,11 @@ const STORED_BYTE_COST: u64 = 20;
 /// Cost of a staking or governance action, and of evidence. Such an action verifies up to two
 /// signatures, and changes a record for each delegation of the sender or for each open proposal.
 const MEMBERSHIP_COST: u64 = 400_000;
+/// Cost of a proof in a batch, of two leaves of the note tree, and of the new state. Too low: blocks
+/// of shielded actions that a validator has not seen take longer than the compute limit allows.
+const SHIELDED_COST: u64 = 1_200_000;
+/// Cost of validating the largest verifying key, and of preparing it.
+const VERIFYING_KEY_COST: u64 = 6_000_000;
 
 /// Base cost of a transaction, before its first action.
 pub const TRANSACTION_COMPUTE: Compute = Compute::new(TRANSACTION_COST);
@@ -39,10 +49,34 @@ pub fn action_compute(action: &Action) -> Compute {
         | Action::Notarize { .. }
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => WRITE_COST,
+        Action::Shielded(_) => SHIELDED_COST,
+        Action::VerifyProof { proof, .. } => WRITE_COST + proof_compute(proof).get(),
+        Action::Governance(GovernanceAction::SubmitProposal { content, .. })
+            if matches!(**content, ProposalContent::RegisterStatement { .. }) =>
+        {
+            MEMBERSHIP_COST + VERIFYING_KEY_COST
+        }
         Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
             MEMBERSHIP_COST
         }
     })
+}
+
+fn proof_compute(proof: &ProofWithInputs) -> Compute {
+    match proof {
+        ProofWithInputs::Groth16 { inputs, .. } => verify_compute(inputs.len()),
+        // The most expensive AIR, because the cost must not depend on the registry.
+        ProofWithInputs::Stark { .. } => air_compute(AirId::AppendBatch, OptionsId::Standard),
+    }
+}
+
+/// Returns the lowest `compute_max` of a valid transaction. A shielded one must not run out of
+/// compute, because its notes pay the fee only if it succeeds.
+pub(crate) fn compute_min(body: &TransactionBody) -> Compute {
+    match body.shielded_action() {
+        Some(_) => Compute::new(TRANSACTION_COST + SHIELDED_COST),
+        None => TRANSACTION_COMPUTE,
+    }
 }
 
 /// Returns the cost of a transaction with these actions. It is known before execution.

@@ -49,6 +49,12 @@ impl ChainConfig {
         membership.map_or(Amount::ZERO, Membership::state_deposit)
     }
 
+    /// Returns the deposit of a shielded action: that of five new keys, for two nullifiers, the action
+    /// and two accounts. It never changes, so neither does the validity of a pending transaction.
+    pub fn shielded_deposit(&self) -> Amount {
+        Amount::new(5 * self.state_deposit().get())
+    }
+
     /// Returns the number of transactions that an account may send in a block, if this limit
     /// replaces the base fee.
     pub(crate) fn free_transactions_per_block(&self) -> Option<u64> {

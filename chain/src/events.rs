@@ -7,6 +7,7 @@ use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::state::JournalState;
+use pyralog_primitives::zk::{ShieldedKind, StatementId};
 use pyralog_primitives::{Address, Amount, Hash, LeafIndex, ProposalId};
 
 const AMOUNT: Name = Name::from_static("amount");
@@ -22,6 +23,7 @@ const OWNER: Name = Name::from_static("owner");
 const OPTION: Name = Name::from_static("option");
 const PROPOSAL: Name = Name::from_static("proposal");
 const ROOT: Name = Name::from_static("root");
+const STATEMENT: Name = Name::from_static("statement");
 const TO: Name = Name::from_static("to");
 const VALIDATOR: Name = Name::from_static("validator");
 
@@ -118,6 +120,27 @@ pub(crate) fn vote(from: Address, proposal: ProposalId, option: VoteOption) -> E
         attribute(OPTION, &option),
     ];
     event(Name::from_static("vote"), attributes)
+}
+
+pub(crate) fn shielded(from: Address, kind: ShieldedKind, index: LeafIndex) -> Event {
+    let (name, mut attributes) = match kind {
+        ShieldedKind::Shield { amount } => (
+            "shield",
+            vec![attribute(FROM, &from), attribute(AMOUNT, &amount)],
+        ),
+        ShieldedKind::Transfer => ("shielded_transfer", Vec::new()),
+        ShieldedKind::Unshield { to, amount } => (
+            "unshield",
+            vec![attribute(TO, &to), attribute(AMOUNT, &amount)],
+        ),
+    };
+    attributes.push(attribute(INDEX, &index));
+    event(Name::from_static(name), attributes)
+}
+
+pub(crate) fn verify_proof(statement: StatementId, digest: Hash) -> Event {
+    let attributes = vec![attribute(STATEMENT, &statement), attribute(DIGEST, &digest)];
+    event(Name::from_static("verify_proof"), attributes)
 }
 
 fn entry(namespace: &Name, key: &Key) -> Vec<Attribute> {

@@ -11,7 +11,8 @@
 //! [`BLOCK_WRITE_BYTES_MAX`] is invalid in this block.
 //!
 //! The maximum fee is reserved before the actions run, so no action can spend it. Tips
-//! are paid at the end of the block.
+//! are paid at the end of the block. The notes of a shielded transfer pay all of `fee_max`: a refund
+//! would be lost with the one-time key that has signed it.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +39,7 @@ use crate::membership::MembershipExecutor;
 use crate::missed_blocks;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
+use crate::shielded;
 use crate::write_size::{BLOCK_WRITE_BYTES_MAX, MEMBERSHIP_END_BYTES, receipt_bytes};
 
 /// Block data available to transactions.
@@ -146,8 +148,14 @@ impl<'a, R: StateReader> Execution<'a, R> {
         let before = self.state.account(sender)?;
         let next_nonce = self.check(body, bytes, &before)?;
 
+        if let Some(action) = body.shielded_action() {
+            let checked = shielded::check(&self.state, self.rules, action, body.fee_max)?;
+            checked.map_err(InvalidTransaction::from)?;
+        }
+
         let mut account = before;
-        account.balance = expect_within_supply(account.balance.checked_sub(body.fee_max));
+        let unreserved = expect_within_supply(before.balance.checked_sub(body.sender_fee_max()));
+        account.balance = unreserved;
         let (compute_used, outcome) = self.run(body, sender, &mut account)?;
         let is_free = self.rules.config.free_transactions_per_block().is_some();
         let base_fee = if is_free {
@@ -155,11 +163,13 @@ impl<'a, R: StateReader> Execution<'a, R> {
         } else {
             self.chain.base_fee
         };
-        let paid = fee(base_fee, bytes, compute_used, body.tip);
+        let paid = body
+            .shielded_fee()
+            .or(fee(base_fee, bytes, compute_used, body.tip));
         let fee_paid = paid.expect("it is at most fee_max, which the check compared it with");
         if let Outcome::Failed { .. } = outcome {
             self.state.rollback();
-            account.balance = expect_within_supply(before.balance.checked_sub(body.fee_max));
+            account.balance = unreserved;
         }
         let refund = expect_within_supply(body.fee_max.checked_sub(fee_paid));
         account.balance = expect_within_supply(account.balance.checked_add(refund));
@@ -205,6 +215,10 @@ impl<'a, R: StateReader> Execution<'a, R> {
             height: self.context.height,
             base_fee: self.chain.base_fee,
         };
+        // Repeats a stateless check, because `shielded_action` ignores transactions with several actions.
+        if !body.actions.is_empty() {
+            body.check_actions()?;
+        }
         let next_nonce = conditions.check(body, bytes, account)?;
         if let Some(max) = self.rules.config.free_transactions_per_block()
             && self.sent_counts.get(&body.sender.address()) >= Some(&max)
@@ -242,6 +256,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
             account,
             height: self.context.height,
             time: self.context.time,
+            fee_max: body.fee_max,
         };
         let mut used = TRANSACTION_COMPUTE.get();
         let mut events: Vec<Event> = Vec::with_capacity(body.actions.len());
@@ -322,9 +337,10 @@ impl<'a, R: StateReader> Execution<'a, R> {
         self.receipts.pop()
     }
 
-    /// Finishes the block: pays the tips, applies the rules of the membership, and sets the next
+    /// Finishes the block: updates the note tree, pays the tips, applies the rules of the membership, and sets the next
     /// base fee.
     pub fn finish(mut self) -> Result<ExecutionOutput, StateError<R::Error>> {
+        shielded::update_note_tree(&mut self.state, self.context.height)?;
         let proposer = self.context.proposer;
         let (tips, burned) = (self.tips, self.chain.burned);
         if let Some(mut membership) = self.membership() {

@@ -40,6 +40,9 @@ pub enum InvalidBlock {
         /// Timestamp in the block.
         found: TimestampMs,
     },
+    /// The batch of shielded proofs is invalid. Finding the transaction would cost more time.
+    #[error("a shielded transaction has an invalid proof")]
+    ShieldedProof,
     /// The proposer is not a validator.
     #[error("the proposer {proposer} is not a validator")]
     UnknownProposer {

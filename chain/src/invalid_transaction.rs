@@ -5,8 +5,9 @@ use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::{TransactionBody, TransactionError};
 use pyralog_primitives::{Amount, ByteCount, Compute, Height, Nonce};
 
-use crate::compute::TRANSACTION_COMPUTE;
+use crate::compute::compute_min;
 use crate::fees::worst_fee;
+use crate::shielded::InvalidShielded;
 use crate::write_size::BLOCK_WRITE_BYTES_MAX;
 
 /// Reason why a transaction is invalid in the next block. It changes nothing and pays no
@@ -80,7 +81,7 @@ pub enum InvalidTransaction {
         /// Maximum fee that the sender pays.
         fee_max: Amount,
     },
-    /// `compute_max` is below the cost of an empty transaction.
+    /// `compute_max` is below the cost of an empty transaction, or of a shielded one.
     #[error("compute_max is too low: {given}, the minimum is {min}")]
     TooLittleCompute {
         /// `compute_max` of the transaction.
@@ -121,6 +122,9 @@ pub enum InvalidTransaction {
         /// The limit.
         max: u64,
     },
+    /// The transaction breaks a rule of the shielded pool.
+    #[error(transparent)]
+    Shielded(#[from] InvalidShielded),
 }
 
 impl InvalidTransaction {
@@ -129,6 +133,7 @@ impl InvalidTransaction {
         match self {
             Self::Malformed(TransactionError::WrongNetwork { .. }) => "wrong_network",
             Self::Malformed(TransactionError::NoAction) => "no_action",
+            Self::Malformed(TransactionError::ProofNotAlone) => "proof_not_alone",
             Self::Malformed(TransactionError::TooLong { .. }) | Self::TooLarge { .. } => {
                 "too_large"
             }
@@ -146,6 +151,7 @@ impl InvalidTransaction {
             Self::NoRoomLeft { .. } => "no_room_left",
             Self::TooManyWrites { .. } => "too_many_writes",
             Self::RateLimited { .. } => "rate_limited",
+            Self::Shielded(invalid) => invalid.reason(),
         }
     }
 }
@@ -171,7 +177,7 @@ impl Conditions<'_> {
         if bytes > max {
             return Err(InvalidTransaction::TooLarge { bytes, max });
         }
-        let (given, min) = (body.compute_max, TRANSACTION_COMPUTE);
+        let (given, min) = (body.compute_max, compute_min(body));
         if given < min {
             return Err(InvalidTransaction::TooLittleCompute { given, min });
         }
@@ -187,7 +193,7 @@ impl Conditions<'_> {
             });
         }
         let balance = account.balance;
-        if balance < fee_max {
+        if balance < body.sender_fee_max() {
             return Err(InvalidTransaction::CannotPay { balance, fee_max });
         }
         Ok(next_nonce)

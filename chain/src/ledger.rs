@@ -34,6 +34,7 @@ use crate::overlay::{StateError, StateReader};
 use crate::proofs::ProvableState;
 use crate::proposal::{Proposal, SimulateError, Simulation};
 use crate::rules::{BlockDraft, Rules};
+use crate::shielded;
 use crate::tip::Tip;
 
 /// Chain above the durable state.
@@ -197,6 +198,25 @@ impl<R: StateReader> Ledger<R> {
         }
     }
 
+    fn check_shielded_proofs(
+        rules: &Rules,
+        block: &Block,
+        facts: &[TransactionMetadata],
+        is_checked: IsChecked<'_>,
+    ) -> Result<(), InvalidBlock> {
+        let bodies = block.transactions.iter().map(|one| &one.body).zip(facts);
+        let unverified = bodies
+            .filter(|(body, facts)| {
+                body.shielded_action().is_some() && !is_checked(&facts.signed_id)
+            })
+            .map(|(body, _)| body);
+        if shielded::are_proofs_valid(&rules.statements, &unverified.collect::<Vec<_>>()) {
+            Ok(())
+        } else {
+            Err(InvalidBlock::ShieldedProof)
+        }
+    }
+
     /// Executes a block. The outcome of its parent must be present.
     fn execute(
         &self,
@@ -345,6 +365,8 @@ impl<R: StateReader> Application for Ledger<R> {
         Self::check_bytes(&tip.rules, &facts)?;
         self.check_transactions(&block, &facts, is_checked)?;
         let outcome = self.execute(&block, &facts)?;
+        // Checked after the execution, whose compute limit bounds the number of proofs.
+        Self::check_shielded_proofs(&tip.rules, &block, &facts, is_checked)?;
         self.insert_block(id, block, &facts, outcome)?;
         Ok(id)
     }

@@ -25,6 +25,8 @@ mod overlay;
 mod proofs;
 mod proposal;
 mod rules;
+pub mod shielded;
+mod statements;
 mod tip;
 mod write_size;
 
@@ -44,5 +46,6 @@ pub use proofs::{
 };
 pub use proposal::{Proposal, SimulateError, Simulation, Simulator};
 pub use rules::{BlockDraft, Rules};
+pub use statements::{RegisteredStatement, StatementIds, StatementRegistry};
 pub use tip::{Tip, genesis_state};
 pub use write_size::BLOCK_WRITE_BYTES_MAX;

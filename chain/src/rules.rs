@@ -15,6 +15,7 @@ use pyralog_primitives::{Address, CertificateHash, GenesisHash, Height, Timestam
 use crate::config::{ChainConfig, ValidatorSets};
 use crate::invalid_block::InvalidBlock;
 use crate::overlay::{Overlay, StateError, StateReader};
+use crate::statements::StatementRegistry;
 use crate::tip::Tip;
 
 /// Network, parameters and validators that apply to the child of a block.
@@ -26,6 +27,8 @@ pub struct Rules {
     pub config: Arc<ChainConfig>,
     /// Validator sets.
     pub validators: Arc<ValidatorSets>,
+    /// Statements that actions can prove.
+    pub statements: Arc<StatementRegistry>,
 }
 
 impl Rules {
@@ -35,6 +38,7 @@ impl Rules {
             genesis: genesis.hash(),
             config: Arc::new(ChainConfig::of(genesis)),
             validators: Arc::new(ValidatorSets::of(genesis)),
+            statements: StatementRegistry::from_genesis(genesis),
         }
     }
 
@@ -48,6 +52,7 @@ impl Rules {
             genesis: genesis.hash(),
             config: Arc::new(state.require(StateKey::Config)?),
             validators: Arc::new(state.require(StateKey::ValidatorSets)?),
+            statements: StatementRegistry::from_genesis(genesis).load(&state)?,
         })
     }
 
@@ -63,6 +68,7 @@ impl Rules {
             genesis: self.genesis,
             config: updated(&self.config, &StateKey::Config, writes),
             validators: updated(&self.validators, &StateKey::ValidatorSets, writes),
+            statements: self.statements.after_block(writes),
         }
     }
 

@@ -26,6 +26,7 @@ use crate::membership::{
     CANDIDATE_COUNT_MAX, DelegatorState, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,
     VOTING_COUNT_MAX, ValidatorState,
 };
+use crate::shielded::ShieldedPool;
 
 /// Maximum bytes that a block may write, up to its last transaction. Too low: full blocks
 /// of a network with default parameters, which write about 50 MB, do not fit. Too high:
@@ -33,10 +34,12 @@ use crate::membership::{
 pub const BLOCK_WRITE_BYTES_MAX: ByteCount = ByteCount::new(BLOCK_WRITE_MAX as u64);
 const BLOCK_WRITE_MAX: usize = 64 * 1024 * 1024;
 
-/// Maximum bytes that the end of a block writes in addition: the proposer's account and
-/// the chain state.
-pub(crate) const BLOCK_END_BYTES: usize =
-    2 * CHANGE_OVERHEAD + AccountState::ENCODED_BYTES_MAX + ChainState::ENCODED_BYTES_MAX;
+/// Maximum bytes that the end of a block writes in addition: the proposer's account, the chain
+/// state, and the root and frontier of the note tree.
+pub(crate) const BLOCK_END_BYTES: usize = 3 * CHANGE_OVERHEAD
+    + AccountState::ENCODED_BYTES_MAX
+    + ChainState::ENCODED_BYTES_MAX
+    + ShieldedPool::ENCODED_BYTES_MAX;
 
 /// Part of the limit that a network with a membership reserves for the end of a block: unbonding,
 /// proposals, rewards and the election.

@@ -9,6 +9,7 @@ use std::str::FromStr;
 
 use pyralog_genesis::ChainId;
 use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
+use pyralog_notes::ShieldedAddress;
 use pyralog_primitives::{Address, AddressError, SecretKey};
 
 use crate::error::CliError;
@@ -104,6 +105,10 @@ pub(crate) enum AccountRefError {
     Mistyped,
     #[error(transparent)]
     Address(AddressError),
+    #[error(
+        "this is a shielded address, where an account or a key is needed; `pyralog shielded shield` and `transfer` pay to it"
+    )]
+    Shielded,
     #[error("neither an address (pyr1…) nor the name of a key: {0}")]
     Name(#[from] KeyNameError),
 }
@@ -114,6 +119,9 @@ impl FromStr for AccountRef {
     fn from_str(text: &str) -> Result<Self, AccountRefError> {
         if let Some(key) = DevelopmentKey::from_name(text) {
             return Ok(Self::Development(key));
+        }
+        if text.parse::<ShieldedAddress>().is_ok() {
+            return Err(AccountRefError::Shielded);
         }
         let begins = text.get(.."pyr1".len()).unwrap_or("");
         let meant_as_address = begins.eq_ignore_ascii_case("pyr1");

@@ -18,6 +18,8 @@ use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
 use crate::commands::evidence::EvidenceFileError;
 use crate::commands::monitor::MonitorError;
+use crate::commands::shielded::ShieldedError;
+use crate::commands::timelock::TimelockError;
 use crate::endpoint::{NodeUrlError, UrlSource};
 use crate::node::NodeError;
 use crate::proof_file_error::ProofFileError;
@@ -265,6 +267,12 @@ pub(crate) enum CliError {
     InvalidResponse { what: String, problem: DecodeError },
     #[error("the validators of this network are fixed: its genesis has no [membership] section")]
     NoMembership,
+    #[error(transparent)]
+    Shielded(#[from] ShieldedError),
+    #[error(transparent)]
+    Timelock(#[from] TimelockError),
+    #[error("{0}")]
+    KeyArgument(&'static str),
     #[error("cannot spend {amount} tokens: the treasury has {treasury}")]
     TreasuryTooLow { amount: Amount, treasury: Amount },
     #[error("cannot add {file}: {field}: {problem}")]
@@ -331,7 +339,7 @@ pub(crate) enum CliError {
         .0.display()
     )]
     NoKnownSigner(PathBuf),
-    #[error("{} is not a member directory; name that of a Pyramid member or validator, or create one with pyralog cluster create", .0.display())]
+    #[error("{} is not a member directory; pass the data directory of a Pyramid member or validator, or create one with pyralog cluster create", .0.display())]
     NoMember(PathBuf),
     #[error(transparent)]
     ChangeCluster(#[from] pyralog_server::ChangeClusterError),

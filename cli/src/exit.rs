@@ -16,6 +16,7 @@ impl CommandError for CliError {
             Self::NoHome
             | Self::NoTerminal
             | Self::NeedsConfirmation
+            | Self::KeyArgument(_)
             | Self::AmbiguousGuard { .. }
             | Self::UnknownHost(_)
             | Self::MemberOfCluster { .. }
@@ -87,6 +88,8 @@ impl CommandError for CliError {
             | Self::GenesisMismatch { .. }
             | Self::NotFound { .. }
             | Self::NoMembership
+            | Self::Shielded(_)
+            | Self::Timelock(_)
             | Self::TreasuryTooLow { .. }
             | Self::Parameter { .. }
             | Self::InvalidJsonFile { .. }

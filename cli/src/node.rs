@@ -36,6 +36,9 @@ const RESPONSE_BYTES_MAX: u32 = 64 * 1024 * 1024;
 /// the command waits, so the buffer never holds more than a few events.
 const EVENT_BUFFER_CAPACITY: usize = 1024;
 
+/// First pause before a rejected request is repeated; each further one is twice as long.
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
+
 /// Interval between progress updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -89,6 +92,26 @@ impl NodeClient {
         F: Future<Output = Result<T, ClientError>>,
     {
         self.request_with_timeout(REQUEST_TIMEOUT, call, || ())
+    }
+
+    /// Sends a request, and repeats it while the node's rate limit rejects it.
+    pub(crate) fn request_with_backoff<'a, T, F>(
+        &'a self,
+        call: impl Fn(&'a HttpClient) -> F,
+    ) -> Result<T, NodeError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        let mut pause = BACKOFF_MIN;
+        loop {
+            match self.request(&call) {
+                Err(NodeError::Rpc(error)) if error.retryable && pause < REQUEST_TIMEOUT => {
+                    std::thread::sleep(pause);
+                    pause *= 2;
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Sends a request with another timeout; calls `beat` every second.

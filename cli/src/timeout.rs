@@ -34,7 +34,7 @@ impl fmt::Display for Timeout {
 /// Error of parsing a duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TimeoutError {
-    #[error("expected a whole number and a unit, such as 500ms, 30s, 5m or 1h")]
+    #[error("expected a whole number and the unit ms, s, m or h, such as 30s")]
     Syntax,
     #[error("the maximum is 24h")]
     TooLong,

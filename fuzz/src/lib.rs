@@ -78,7 +78,7 @@ pub const DECODERS: [(&str, Decoder); 48] = [
     ("receipt_summary", check_round_trip::<ReceiptSummary>),
     ("record", check_round_trip::<Record>),
     ("row_proof", check_round_trip::<RowProof>),
-    ("shielded", proofs::shielded),
+    ("stark_claim", proofs::stark_claim),
     ("stark_proof", proofs::stark_proof),
     (STATEMENTS, statements::execute_statements),
     ("signed_tree_head", check_round_trip::<SignedTreeHead>),

@@ -4,7 +4,8 @@ use ark_bn254::Fr;
 use ark_relations::gr1cs::{
     ConstraintSynthesizer, ConstraintSystemRef, LinearCombination, SynthesisError, Variable,
 };
-use pyralog_notes::{EncryptedNote, Keys, NoteAddress, ShieldedTransfer, WalletSeed};
+use pyralog_notes::{Keys, ShieldedAddress, WalletSeed, decrypt_note};
+use pyralog_primitives::zk::{FieldElement, NoteCiphertext, ShieldedOutput};
 use pyralog_primitives::{Height, LeafIndex, TimestampMs};
 use pyralog_timelock::TimeLock;
 use pyralog_zk::eddsa::{Attestation, AttestationKey};
@@ -12,6 +13,7 @@ use pyralog_zk::groth16::{KeyHash, Proof, PublicInput, VerifyingKey};
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};
 use pyralog_zk::stark::linkage::{self, ChainPoint, Header};
 use pyralog_zk::stark::{self, Inclusion, StarkError, TreeDigest};
+use pyralog_zk::stark::{AirId, StarkClaim};
 use pyralog_zk::transfer::NoteHasher;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
@@ -124,21 +126,31 @@ pub(crate) fn encrypted_note(bytes: &[u8]) {
     let (Ok(commitment), Ok(note)) = (PublicInput::from_bytes(*commitment), note.try_into()) else {
         return;
     };
-    if let Some(note) = EncryptedNote::new(note).open(keys().viewing_key(), commitment.get()) {
+    let output = ShieldedOutput {
+        commitment: FieldElement::new(commitment.to_bytes()),
+        ciphertext: NoteCiphertext::new(note),
+    };
+    if let Some(note) = decrypt_note(keys().viewing_key(), &output) {
         let own = NoteHasher::default().commitment(&note);
         assert_eq!(own, commitment.get());
     }
 }
 
 pub(crate) fn note_address(bytes: &[u8]) {
-    if let Ok(Ok(address)) = bytes.try_into().map(NoteAddress::decode) {
+    if let Ok(Ok(address)) = bytes.try_into().map(ShieldedAddress::decode) {
         assert_eq!(address.encode(), bytes);
     }
 }
 
-pub(crate) fn shielded(bytes: &[u8]) {
-    if let Ok(Ok(shielded)) = bytes.try_into().map(ShieldedTransfer::decode) {
-        assert_eq!(shielded.encode(), bytes);
+pub(crate) fn stark_claim(bytes: &[u8]) {
+    for air in [
+        AirId::MerkleInclusion,
+        AirId::AppendBatch,
+        AirId::HeaderLinkage,
+    ] {
+        if let Some(claim) = StarkClaim::decode(air, bytes) {
+            assert_eq!(claim.encode(), bytes);
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pyralog_chain::mempool::Rejection;
+use pyralog_chain::shielded::InvalidShielded;
 use pyralog_p2p::{Event, Network, PeerId};
 use pyralog_primitives::ByteCount;
 use pyralog_primitives::codec::Canonical;
@@ -169,13 +170,19 @@ fn is_retryable(answer: &SubmitResult) -> bool {
     }
 }
 
-/// Returns the protocol violation of the sender: the form or signature of the transaction
+/// Returns the protocol violation of the sender: the form, signature or proof of the transaction
 /// is invalid, whatever the state of the chain or of a mempool. Honest nodes never send
 /// such transactions.
 fn find_violation(answer: &SubmitResult) -> Option<String> {
     match answer {
         SubmitResult::Failed(SubmitError::Rejected(why))
-            if matches!(**why, Rejection::Malformed(_)) =>
+            if matches!(
+                **why,
+                Rejection::Malformed(_)
+                    | Rejection::Shielded(
+                        InvalidShielded::InvalidProof | InvalidShielded::DuplicateNullifier
+                    )
+            ) =>
         {
             Some(format!("invalid transaction: {why}"))
         }

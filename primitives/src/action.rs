@@ -16,6 +16,7 @@ use crate::merkle::Extension;
 use crate::staking::StakingAction;
 use crate::text::json_as_text;
 use crate::vote::Evidence;
+use crate::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
 
 /// Maximum number of actions in a transaction. Too low: batches need many transactions.
 /// Too high: a failure in the last action wastes much execution.
@@ -104,6 +105,15 @@ pub enum Action {
         /// The two conflicting signatures.
         evidence: Box<Evidence>,
     },
+    /// Spends and creates notes of the shielded pool. It must be the only action of its transaction.
+    Shielded(Box<ShieldedAction>),
+    /// Verifies a proof and records its claim. It must be the only action of its transaction.
+    VerifyProof {
+        /// Registered statement.
+        statement: StatementId,
+        /// The proof and its public inputs.
+        proof: ProofWithInputs,
+    },
 }
 
 impl Action {
@@ -115,6 +125,10 @@ impl Action {
                 StakingAction::CreateValidator { amount, .. }
                 | StakingAction::Delegate { amount, .. },
             ) => *amount,
+            Self::Shielded(action) => match action.kind {
+                ShieldedKind::Shield { amount } => amount,
+                ShieldedKind::Transfer | ShieldedKind::Unshield { .. } => Amount::ZERO,
+            },
             Self::Put { .. }
             | Self::Delete { .. }
             | Self::Append { .. }
@@ -124,7 +138,8 @@ impl Action {
             | Self::SetKeeper { .. }
             | Self::Staking(_)
             | Self::Governance(_)
-            | Self::ReportEvidence { .. } => Amount::ZERO,
+            | Self::ReportEvidence { .. }
+            | Self::VerifyProof { .. } => Amount::ZERO,
         }
     }
 }

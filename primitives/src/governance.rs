@@ -13,6 +13,7 @@ use crate::label::Label;
 use crate::numbers::{Height, ParameterValue, ProposalId, VotingPower};
 use crate::staking::Registration;
 use crate::text::{excerpt, json_as_text};
+use crate::zk::{Relation, StatementId};
 
 /// Title of a proposal. It has room for a URL.
 pub type Title = Label<200>;
@@ -80,6 +81,13 @@ pub enum ProposalContent {
         validator: Address,
         /// Name, consensus key and operator of the member that joins.
         registration: Registration,
+    },
+    /// Adds a statement to the registry, so that actions can carry proofs of it.
+    RegisterStatement {
+        /// Unused id.
+        statement: StatementId,
+        /// Relation that the statement proves.
+        relation: Relation,
     },
 }
 

@@ -102,10 +102,16 @@ pub enum Domain {
     Schema,
     /// A database command, to recognize its repetition.
     DatabaseCommand,
+    /// A statement id with the public inputs of a proof.
+    Claim,
+    /// The secret key of an account, hashed to the seed of its shielded wallet.
+    WalletSeed,
+    /// A link of the hash chain over all shielded actions.
+    ShieldedActions,
 }
 
 impl Domain {
-    const ALL: [Self; 37] = [
+    const ALL: [Self; 40] = [
         Self::Address,
         Self::Genesis,
         Self::Parameters,
@@ -143,6 +149,9 @@ impl Domain {
         Self::RecordValue,
         Self::Schema,
         Self::DatabaseCommand,
+        Self::Claim,
+        Self::WalletSeed,
+        Self::ShieldedActions,
     ];
 
     /// Returns the context string for BLAKE3 key derivation.
@@ -185,6 +194,9 @@ impl Domain {
             Self::RecordValue => "pyralog 2026-12-18 record value v1",
             Self::Schema => "pyralog 2026-12-18 schema v1",
             Self::DatabaseCommand => "pyralog 2026-12-23 database command v1",
+            Self::Claim => "pyralog 2026-12-26 claim v1",
+            Self::WalletSeed => "pyralog 2026-12-26 wallet seed v1",
+            Self::ShieldedActions => "pyralog 2026-12-26 shielded actions v1",
         }
     }
 

@@ -40,6 +40,7 @@ pub mod validator_set_proof;
 pub mod validators;
 pub mod vote;
 pub mod write_set;
+pub mod zk;
 
 pub use amount::Amount;
 pub use basis_points::BasisPoints;

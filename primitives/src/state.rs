@@ -4,8 +4,8 @@
 //! journal are outside the state tree, which keeps the tree small; the journal's peaks,
 //! which are in the tree, commit to them. Such rows are proved through their journal.
 //!
-//! The keys from [`StateKey::Config`] on exist only in networks whose validators change. The chain
-//! defines their values.
+//! The chain defines the values of the keys from [`StateKey::Config`] on. Those up to
+//! [`StateKey::Statement`] exist only in networks whose validators change.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,7 @@ use crate::merkle::{NodePosition, Peaks};
 use crate::numbers::{BlockCount, Height, LeafIndex, Nonce, ProposalId, TimestampMs};
 use crate::state_proof::STATE_KEY_BYTES_MAX;
 use crate::vote::Offence;
+use crate::zk::{FieldElement, StatementId};
 
 /// Key of the state. New variants are appended at the end.
 #[derive(
@@ -141,6 +142,39 @@ pub enum StateKey {
     },
     /// Validators that were recently slashed for double-signing.
     Offenders,
+    /// Ids of the statements that governance has registered, in order of registration.
+    StatementIds,
+    /// A registered statement: a [`crate::zk::Relation`].
+    Statement {
+        /// Id of the statement.
+        statement: StatementId,
+    },
+    /// A claim with a verified proof: the [`Height`] of the verification.
+    VerifiedClaim {
+        /// Hash of the statement id and the public inputs.
+        digest: Hash,
+    },
+    /// Balance and note tree of the shielded pool.
+    ShieldedPool,
+    /// An executed shielded action: a [`crate::zk::CompactAction`].
+    ShieldedAction {
+        /// Number of earlier shielded actions.
+        index: LeafIndex,
+    },
+    /// A root of the note tree: the [`Height`] of the block that produced it.
+    NoteRoot {
+        /// The root.
+        root: FieldElement,
+    },
+    /// The nullifier of a spent note: the [`Height`] of the spend.
+    Nullifier {
+        /// The nullifier.
+        nullifier: FieldElement,
+    },
+}
+
+impl Canonical for Height {
+    const ENCODED_BYTES_MAX: usize = 8;
 }
 
 impl Canonical for StateKey {
@@ -182,7 +216,14 @@ impl StateKey {
             | Self::Proposal { .. }
             | Self::Vote { .. }
             | Self::Tally { .. }
-            | Self::Offenders => 0,
+            | Self::Offenders
+            | Self::StatementIds
+            | Self::Statement { .. }
+            | Self::VerifiedClaim { .. }
+            | Self::ShieldedPool
+            | Self::ShieldedAction { .. }
+            | Self::NoteRoot { .. }
+            | Self::Nullifier { .. } => 0,
         }
     }
 

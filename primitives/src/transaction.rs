@@ -21,6 +21,7 @@ use crate::ids::{GenesisHash, SignedTransactionId, TransactionId};
 use crate::keys::{BadSignature, PublicKey, SecretKey, Signature, WeakKey};
 use crate::numbers::{ByteCount, Compute, Height, Nonce, WorkNonce};
 use crate::sign_bytes::{Purpose, SignBytes};
+use crate::zk::{ShieldedAction, ShieldedKind};
 
 /// Maximum transaction size. Too low: no useful value fits. Too high: one transaction
 /// fills a block. Genesis may set a smaller limit.
@@ -72,6 +73,40 @@ impl TransactionBody {
     /// Returns the message that the sender signs.
     pub fn sign_bytes(&self) -> SignBytes {
         SignBytes::from_fields(Purpose::Transaction, self)
+    }
+
+    /// Checks that there is an action, and that an action with a proof is the only one.
+    pub fn check_actions(&self) -> Result<(), TransactionError> {
+        let has_proof =
+            |action: &Action| matches!(action, Action::Shielded(_) | Action::VerifyProof { .. });
+        match &*self.actions {
+            [] => Err(TransactionError::NoAction),
+            [_] => Ok(()),
+            several if several.iter().any(has_proof) => Err(TransactionError::ProofNotAlone),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the action of a shielded transaction.
+    pub fn shielded_action(&self) -> Option<&ShieldedAction> {
+        match &*self.actions {
+            [Action::Shielded(action)] => Some(action),
+            _ => None,
+        }
+    }
+
+    /// Returns the fee that spent notes pay instead of the sender: all of `fee_max`. The sender of
+    /// such a transaction needs no balance, so it can be a one-time key.
+    pub fn shielded_fee(&self) -> Option<Amount> {
+        match self.shielded_action()?.kind {
+            ShieldedKind::Shield { .. } => None,
+            ShieldedKind::Transfer | ShieldedKind::Unshield { .. } => Some(self.fee_max),
+        }
+    }
+
+    /// Returns the maximum fee that the sender's account pays.
+    pub fn sender_fee_max(&self) -> Amount {
+        self.shielded_fee().map_or(self.fee_max, |_| Amount::ZERO)
     }
 
     /// Signs with the sender's key.
@@ -164,6 +199,9 @@ pub enum TransactionError {
     /// The transaction has no actions.
     #[error("the transaction has no action")]
     NoAction,
+    /// An action with a proof is one of several.
+    #[error("an action with a proof must be the only action of its transaction")]
+    ProofNotAlone,
     /// The transaction exceeds [`TRANSACTION_BYTES_MAX`].
     #[error("the transaction has {bytes} bytes, at most {TRANSACTION_BYTES_MAX} are allowed")]
     TooLong {
@@ -230,9 +268,7 @@ impl Transaction {
         if bytes > TRANSACTION_BYTES_MAX {
             return Err(TransactionError::TooLong { bytes });
         }
-        if body.actions.is_empty() {
-            return Err(TransactionError::NoAction);
-        }
+        body.check_actions()?;
         if body.tip > body.fee_max {
             return Err(TransactionError::TipAboveFee {
                 tip: body.tip,

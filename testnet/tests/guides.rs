@@ -5,7 +5,7 @@
 //! lines. The blocks of a page share one shell. `<!-- run on=bob with=FILE,FILE -->`
 //! continues on another machine: a directory with its own home and its own loopback
 //! address, to which the files of the machine before are copied. `PYRALOG_PAGE=create.md` runs
-//! only that page.
+//! only that page. A page with `<!-- on demand -->` runs only then.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
@@ -24,6 +24,10 @@ const SEPARATOR: &str = "\u{1e}";
 const ANY: &str = "…";
 /// Time limit for the commands of a page, in seconds.
 const SECONDS_MAX: &str = "180";
+/// Marks a page that takes too long for every run.
+const ON_DEMAND: &str = "<!-- on demand -->";
+/// Time limit for such a page, in seconds.
+const ON_DEMAND_SECONDS_MAX: &str = "3600";
 
 /// Shell function that continues on another machine.
 const PROLOGUE: &str = r#"exec 2>&1
@@ -49,6 +53,7 @@ struct Step {
 struct Guide {
     steps: Vec<Step>,
     script: String,
+    is_on_demand: bool,
 }
 
 impl Guide {
@@ -56,6 +61,7 @@ impl Guide {
         let mut guide = Self {
             steps: Vec::new(),
             script: PROLOGUE.to_owned(),
+            is_on_demand: page.contains(ON_DEMAND),
         };
         let mut machines: Vec<String> = Vec::new();
         let mut current = None;
@@ -105,8 +111,13 @@ impl Guide {
             assert_eq!(program_path(program).parent().unwrap(), programs);
         }
         let path = std::env::var("PATH").unwrap();
+        let seconds_max = if self.is_on_demand {
+            ON_DEMAND_SECONDS_MAX
+        } else {
+            SECONDS_MAX
+        };
         let output = Command::new("timeout")
-            .args(["--kill-after=5", SECONDS_MAX, "bash", "-c", &self.script])
+            .args(["--kill-after=5", seconds_max, "bash", "-c", &self.script])
             .current_dir(directory.path())
             .env("PATH", format!("{}:{path}", programs.display()))
             .env("MACHINES", directory.path())
@@ -190,7 +201,9 @@ fn commands_of_readme_and_guides_print_what_the_pages_show() {
     let (mut guides, mut commands) = (0, 0);
     for page in pages() {
         let guide = Guide::parse(&fs::read_to_string(&page).unwrap());
-        let is_selected = only.as_ref().is_none_or(|name| page.ends_with(name));
+        let is_selected = only
+            .as_ref()
+            .map_or(!guide.is_on_demand, |name| page.ends_with(name));
         if guide.steps.is_empty() || !is_selected {
             continue;
         }

@@ -231,6 +231,7 @@ impl Reference {
                 json!({"key": {"entry": {"namespace": "com.example", "key": "636f6c6f72"}}})
             }
             "pyralog_entries" => json!({"namespace": "com.example", "limit": 10}),
+            "pyralog_shieldedActions" => json!({"start": "0"}),
             "pyralog_prove" => json!({"subject": {"receipt": {"transaction": payment}}}),
             "pyralog_banPeer" => {
                 json!({"peer": self.validator, "duration": "3600000", "reason": "spam"})
@@ -338,6 +339,8 @@ fn field_table(method: &str) -> String {
         "pyralog_state" => &[("", "StateView")],
         "pyralog_entries" => &[("", "EntriesView"), ("entries[].", "EntryView")],
         "pyralog_validators" => &[("", "ValidatorsView"), ("validators[].", "ValidatorView")],
+        "pyralog_statements" => &[("", "StatementsView"), ("statements[].", "StatementView")],
+        "pyralog_shieldedActions" => &[("", "ShieldedActionsView")],
         "pyralog_peers" => &[
             ("", "PeersView"),
             ("connected[].", "PeerView"),

@@ -52,7 +52,7 @@ use Component::{
 
 const CLI_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Chain, Guard, Disk, Files, Cluster, Records, Sql, Api, Anchor,
-    Config, Cli,
+    Config, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Guard, Disk, Files, P2p, Cluster, Tree,

@@ -41,8 +41,11 @@ pub use key::{
     Groth16Error, INPUT_COUNT_MAX, KEY_BYTES_MAX, KeyError, KeyHash, KeyPart, VerifyingKey,
 };
 pub use point::PointDecodeError;
-pub use proof::{NotCanonical, PROOF_BYTES, Proof, ProofError, ProofPart, PublicInput};
-pub use unsafe_keys::{UNSAFE_CHAIN_PREFIX, UNSAFE_KEYS};
+pub use proof::{
+    NotCanonical, PROOF_BYTES, Proof, ProofError, ProofPart, PublicInput, decode_field,
+    encode_field,
+};
+pub use unsafe_keys::{UNSAFE_CHAIN_PREFIX, UNSAFE_KEYS, development_keys};
 
 #[cfg(test)]
 pub(crate) mod snarkjs;

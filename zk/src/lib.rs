@@ -1,14 +1,12 @@
-//! Zero-knowledge and STARK proofs: statement registry, verifiers and circuits.
+//! Zero-knowledge and STARK proofs: statements, verifiers and circuits.
 //!
 //! The senders of proofs are untrusted and profit from an accepted forgery. This crate
-//! defines all checks that a proof must pass: a registry of statements, a verifier for
-//! each proof system, and the statements themselves.
+//! defines all checks that a proof must pass: a verifier for each proof system, and the
+//! statements themselves.
 //!
 //! ```text
-//! StatementId ─▶ Registry ─▶ Statement::admit (length, cost) ─┐
-//!                     ┌──────────────────────────────────────┘
-//!                     ├─▶ groth16: key, proof, inputs ─▶ verify, verify_batch
-//!                     └─▶ stark: public inputs, proof ─▶ verify
+//! groth16: key, proof, inputs ─▶ verify, verify_batch
+//! stark:   public inputs, proof ─▶ verify
 //! ```
 //!
 //! Invariants of both verifiers:
@@ -21,10 +19,7 @@
 //! - no bytes can cause a panic, abort the process, or cause allocations beyond a few
 //!   times their own length.
 //!
-//! By convention, callers first look up the [`statement`] and call
-//! [`Statement::admit`](statement::Statement::admit), and then call the verifier with the
-//! parameters of the statement. The code does not enforce this: the verifiers also accept
-//! proofs of unregistered statements.
+//! The verifiers know no registry: the caller looks up the [`statement`] and charges its cost.
 //!
 //! Failure model: proofs, inputs and keys are hostile until verified. The proof libraries
 //! are trusted to compute correctly, but not to decode untrusted bytes: strict checks
@@ -43,7 +38,7 @@
 //! [`poseidon`], [`baby_jubjub`] and [`eddsa`] are native implementations of a hash, a
 //! curve and a signature scheme that are cheap in circuits. [`transfer`], [`sealed_bid`]
 //! and [`quorum`] are circuits, each with a native implementation of the same relation.
-//! They have only development keys, which the verifier rejects on all other networks.
+//! Their development keys are rejected on all other networks.
 //!
 //! A caller can follow the steps of a long proof and cancel it ([`progress`]).
 //!

@@ -33,6 +33,7 @@
 //! hashes resist a quantum computer at about 85 bits.
 
 pub mod append;
+mod claim;
 mod digest;
 mod digits;
 mod inclusion;
@@ -45,19 +46,18 @@ mod reader;
 mod rescue;
 #[cfg(test)]
 mod samples;
-#[cfg(test)]
-mod shortest_proof;
 mod verifier;
 #[cfg(test)]
 mod violations;
 
+pub use claim::StarkClaim;
 pub use digest::{InvalidDigest, TreeDigest};
 pub use inclusion::{
     DEPTHS, Inclusion, InclusionError, PathError, ProveError, compute_root, prove,
     prove_with_progress, verify,
 };
 pub use layout::{MalformedProof, ProofSection};
-pub use options::{AirId, OptionsId, PROVEN_BITS_MIN, air_compute, air_proof_bytes_min};
+pub use options::{AirId, OptionsId, PROVEN_BITS_MIN, air_compute};
 pub use verifier::{AIR_PROOF_BYTES_MAX, StarkError};
 
 #[cfg(test)]

@@ -1,52 +1,21 @@
-//! Registry of statements that may be proved.
+//! Statements that may be proved.
 //!
-//! A statement is an id with all parameters that decide whether a proof is accepted: the
-//! proof system, the hash of the verifying key or the name of the AIR with its options,
-//! and the maximum length and verification cost of a proof. All nodes of a network must
-//! agree on the registry, so a statement has one encoding and a hash.
-//!
-//! Invariant: a proof is admitted only if its statement is registered, its length is
-//! allowed, and its verification cost is within the limit of the statement and the
-//! remaining budget of the caller. All three are known before the proof is read.
-//!
-//! By convention, callers decode a proof only after it is admitted. The verifiers do not
-//! enforce this.
-
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+//! A statement is an id with all parameters that decide whether a proof is accepted: the proof
+//! system, the hash of the verifying key or the name of the AIR with its options, and the maximum
+//! length and verification cost of a proof. Length and cost are known before the proof is read. The
+//! chain has the registry of a network's statements.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::Canonical;
+pub use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{ByteCount, Compute, Domain, Hash};
 
-use crate::groth16::{INPUT_COUNT_MAX, KeyHash, PROOF_BYTES, verify_compute};
-use crate::stark::{AIR_PROOF_BYTES_MAX, AirId, OptionsId, air_compute, air_proof_bytes_min};
+use crate::groth16::{KeyHash, PROOF_BYTES, verify_compute};
+use crate::stark::{AIR_PROOF_BYTES_MAX, AirId, OptionsId, air_compute};
 
 /// Maximum number of statements. Too high: the registry becomes a burden for new nodes.
 /// Too low: the network runs out of statements.
 pub const STATEMENT_COUNT_MAX: usize = 1024;
-
-/// Id of a statement; it is never reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
-pub struct StatementId(u32);
-
-impl StatementId {
-    /// Creates a statement id.
-    pub const fn new(raw: u32) -> Self {
-        Self(raw)
-    }
-
-    /// Returns the number.
-    pub const fn get(self) -> u32 {
-        self.0
-    }
-}
-
-impl std::fmt::Display for StatementId {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// Proof system of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -79,14 +48,6 @@ impl System {
         }
     }
 
-    /// Returns the minimum length of a proof in bytes.
-    pub const fn proof_bytes_min(self) -> usize {
-        match self {
-            Self::Groth16 { .. } => PROOF_BYTES,
-            Self::Stark { air, .. } => air_proof_bytes_min(air),
-        }
-    }
-
     /// Returns the maximum length of a proof in bytes.
     pub const fn proof_bytes_max(self) -> usize {
         match self {
@@ -113,50 +74,9 @@ impl Canonical for Statement {
     const ENCODED_BYTES_MAX: usize = 4 + 1 + 32 + 2 + 8 + 8;
 }
 
-/// Reason why a statement cannot be registered. Its author must change it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RegisterError {
-    /// The registry is full.
-    #[error("the registry is full: it has the maximum of {STATEMENT_COUNT_MAX} statements")]
-    Full,
-    /// The id is already registered.
-    #[error("statement {0} is already registered; ids are never reused")]
-    DuplicateId(StatementId),
-    /// The number of public inputs exceeds the maximum.
-    #[error("{inputs} public inputs, the maximum is {INPUT_COUNT_MAX}")]
-    TooManyInputs {
-        /// Number of public inputs.
-        inputs: u16,
-    },
-    /// The cost limit is too low for any proof.
-    #[error(
-        "the cost limit of the statement is {allowed}, but verifying a proof costs up to {needed}"
-    )]
-    ComputeTooLow {
-        /// Verification cost of a proof.
-        needed: Compute,
-        /// Cost limit of the statement.
-        allowed: Compute,
-    },
-    /// The length limit is too low for any proof, or above the maximum of the proof
-    /// system.
-    #[error("the length limit of the statement is {bytes} bytes, {min} to {max} are allowed")]
-    ProofBytes {
-        /// Length limit of the statement.
-        bytes: ByteCount,
-        /// Minimum length of a proof in this system.
-        min: usize,
-        /// Maximum length of a proof in this system.
-        max: usize,
-    },
-}
-
 /// Reason why a proof is not admitted to verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdmissionError {
-    /// The statement is not registered. The sender is at fault, or has a newer registry.
-    #[error("statement {0} is not registered")]
-    Unknown(StatementId),
     /// The proof is too long. The sender is at fault.
     #[error("the proof has {found} bytes, the statement allows {max}")]
     TooLong {
@@ -185,6 +105,16 @@ pub enum AdmissionError {
 }
 
 impl Statement {
+    /// Creates a statement with the limits of its proof system.
+    pub fn new(id: StatementId, system: System) -> Self {
+        Self {
+            id,
+            system,
+            proof_bytes_max: ByteCount::new(system.proof_bytes_max() as u64),
+            compute_max: system.compute(),
+        }
+    }
+
     /// Returns the hash of the statement, which networks can compare.
     pub fn hash(&self) -> Hash {
         Domain::Statement.hash_encoded(self)
@@ -211,54 +141,6 @@ impl Statement {
         }
         Ok(needed)
     }
-
-    fn check(&self) -> Result<(), RegisterError> {
-        if let System::Groth16 { inputs, .. } = self.system
-            && usize::from(inputs) > INPUT_COUNT_MAX
-        {
-            return Err(RegisterError::TooManyInputs { inputs });
-        }
-        let (min, max) = (self.system.proof_bytes_min(), self.system.proof_bytes_max());
-        let bytes = self.proof_bytes_max;
-        if !(min as u64..=max as u64).contains(&bytes.get()) {
-            return Err(RegisterError::ProofBytes { bytes, min, max });
-        }
-        let (needed, allowed) = (self.compute(), self.compute_max);
-        if needed > allowed {
-            return Err(RegisterError::ComputeTooLow { needed, allowed });
-        }
-        Ok(())
-    }
-}
-
-/// Registry of all statements of a network.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Registry(BTreeMap<StatementId, Statement>);
-
-impl Registry {
-    /// Registers a statement.
-    pub fn register(&mut self, statement: Statement) -> Result<(), RegisterError> {
-        statement.check()?;
-        let full = self.0.len() >= STATEMENT_COUNT_MAX;
-        match self.0.entry(statement.id) {
-            Entry::Occupied(_) => Err(RegisterError::DuplicateId(statement.id)),
-            Entry::Vacant(_) if full => Err(RegisterError::Full),
-            Entry::Vacant(index) => {
-                index.insert(statement);
-                Ok(())
-            }
-        }
-    }
-
-    /// Returns the statement with this id.
-    pub fn get(&self, id: StatementId) -> Result<&Statement, AdmissionError> {
-        self.0.get(&id).ok_or(AdmissionError::Unknown(id))
-    }
-
-    /// Iterates over all statements in the order of their ids.
-    pub fn iter(&self) -> impl Iterator<Item = &Statement> {
-        self.0.values()
-    }
 }
 
 #[cfg(test)]
@@ -277,76 +159,6 @@ mod tests {
             proof_bytes_max: ByteCount::new(128),
             compute_max: ENOUGH,
         }
-    }
-
-    #[test]
-    fn id_is_registered_once_and_found() {
-        let mut registry = Registry::default();
-        let id = StatementId::new(1);
-        assert_eq!(registry.get(id), Err(AdmissionError::Unknown(id)));
-        assert_eq!(registry.register(statement(1)), Ok(()));
-        assert_eq!(
-            registry.register(statement(1)),
-            Err(RegisterError::DuplicateId(id))
-        );
-        assert_eq!(registry.get(id), Ok(&statement(1)));
-        assert_eq!(registry.iter().count(), 1);
-    }
-
-    #[test]
-    fn full_registry_rejects_statements() {
-        let mut registry = Registry::default();
-        for id in (0..).take(STATEMENT_COUNT_MAX) {
-            assert_eq!(registry.register(statement(id)), Ok(()));
-        }
-        assert_eq!(
-            registry.register(statement(u32::MAX)),
-            Err(RegisterError::Full)
-        );
-    }
-
-    #[test]
-    fn statement_that_no_proof_can_satisfy_is_rejected() {
-        let mut registry = Registry::default();
-        let mut refused = |statement| registry.register(statement).unwrap_err();
-        let needed = statement(1).compute();
-        let allowed = Compute::new(needed.get() - 1);
-        let cheap = Statement {
-            compute_max: allowed,
-            ..statement(1)
-        };
-        assert_eq!(
-            refused(cheap),
-            RegisterError::ComputeTooLow { needed, allowed }
-        );
-        let stark = |air| {
-            let options = OptionsId::Standard;
-            let system = System::Stark { air, options };
-            (system, air_proof_bytes_min(air), AIR_PROOF_BYTES_MAX)
-        };
-        for (system, min, max) in [
-            (statement(1).system, 128, 128),
-            stark(AirId::MerkleInclusion),
-            stark(AirId::AppendBatch),
-            stark(AirId::HeaderLinkage),
-        ] {
-            for bytes in [0, min as u64 - 1, max as u64 + 1].map(ByteCount::new) {
-                let impossible = Statement {
-                    system,
-                    proof_bytes_max: bytes,
-                    ..statement(1)
-                };
-                let error = RegisterError::ProofBytes { bytes, min, max };
-                assert_eq!(refused(impossible), error);
-            }
-        }
-        let inputs = 65;
-        let key = KeyHash::new(Hash::ZERO);
-        let wide = Statement {
-            system: System::Groth16 { key, inputs },
-            ..statement(1)
-        };
-        assert_eq!(refused(wide), RegisterError::TooManyInputs { inputs });
     }
 
     #[test]

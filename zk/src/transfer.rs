@@ -8,10 +8,10 @@
 //! - each nullifier is `H(nullifier, secret, commitment)` of the spent note;
 //! - each new commitment is `H(note, owner, amount, blinding)`;
 //! - the four amounts are below 2⁶⁴, and the sum of the spent notes equals the sum of the
-//!   new notes and the fee, as field elements.
+//!   new notes and the value balance, as field elements.
 //!
-//! Public: root, two nullifiers, two commitments, fee, and the hash of the external data
-//! (network, expiry, encrypted notes, …), which the proof binds.
+//! Public: root, two nullifiers, two commitments, the value balance (value out minus value in),
+//! and the hash of the network and of the key that signs the transaction.
 //!
 //! Hidden: which notes are spent, their owners, the receivers and the amounts.
 //!
@@ -19,9 +19,8 @@
 //! check:
 //! - the two nullifiers differ from each other, because one note spent twice in one
 //!   transfer satisfies the relation. They must also differ from all earlier ones;
-//! - the fee is below 2⁶⁴: the constraints accept any field element, and only the type of
-//!   [`Transfer::fee`] guarantees the range. Code that reads the public inputs elsewhere
-//!   must check it;
+//! - the value balance is a difference of two numbers below 2⁶⁴: the constraints accept any field
+//!   element, and only the types of [`Transfer`] guarantee the range;
 //! - the root is a root of the chain.
 //!
 //! The proof also does not show that anybody can decrypt the encrypted notes.
@@ -29,16 +28,20 @@
 //! If a sender creates two identical notes, only one of them can be spent.
 //!
 //! The relation has two implementations: a native one ([`check_relation`]), and
-//! constraints ([`TransferCircuit`]). The circuit has only a development key, for which
-//! anybody can forge proofs; there was no trusted setup ceremony.
+//! constraints ([`TransferCircuit`]). Development networks use a key for which anybody can
+//! forge proofs. Other networks register a key from a trusted setup.
 
 mod circuit;
+mod frontier;
 mod note;
 mod relation;
+mod transaction;
 
 pub use circuit::TransferCircuit;
+pub use frontier::{Frontier, InnerNode, NOTE_COUNT_MAX, TreeHasher, empty_root};
 pub use note::{Note, NoteHasher, NoteSpend, TREE_DEPTH, Units};
 pub use relation::{Transfer, TransferError, TransferSecret, check_relation};
+pub use transaction::{are_proofs_valid, external_data_hash};
 
 #[cfg(test)]
 mod forged_tests;

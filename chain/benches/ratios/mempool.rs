@@ -10,12 +10,13 @@ use pyralog_chain::mempool::{
     Accounts, AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace,
     Limits, Mempool, PoolTransaction, Source, Submission, VerifiedBatch,
 };
+use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
 use pyralog_measure::{Comparison, compare, report_cost};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::batch::BATCH_COUNT_MAX;
 use pyralog_primitives::codec::{List, Version};
-use pyralog_primitives::state::AccountState;
+use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, SecretKey, Signature,
@@ -170,6 +171,14 @@ impl Accounts for FundedAccounts {
 
     fn account(&self, address: &Address) -> Result<AccountState, Infallible> {
         Ok(self.0.get(address).copied().unwrap_or_default())
+    }
+
+    fn contains(&self, _: &StateKey) -> Result<bool, Infallible> {
+        Ok(false)
+    }
+
+    fn shielded_pool(&self) -> Result<ShieldedPool, Infallible> {
+        Ok(ShieldedPool::default())
     }
 }
 

@@ -15,6 +15,7 @@ use pyralog_primitives::receipt::Event;
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::validators::{TOTAL_POWER_MAX, VALIDATOR_COUNT_MAX};
+use pyralog_primitives::zk::{Relation, StatementId};
 use pyralog_primitives::{Address, Amount, ProposalId, VotingPower};
 
 use super::state::{
@@ -27,6 +28,7 @@ use crate::action_error::{ActionError, ActionFailure};
 use crate::config::ChainConfig;
 use crate::events;
 use crate::overlay::StateReader;
+use crate::statements::StatementIds;
 
 /// Maximum number of proposals under vote in a network with staking. Too low: a few deposits block
 /// governance. Too high: a change of a delegation adjusts many tallies.
@@ -46,6 +48,11 @@ enum Change {
     Spend {
         to: Address,
         amount: Amount,
+    },
+    Statement {
+        statement: StatementId,
+        relation: Relation,
+        ids: StatementIds,
     },
     Members {
         leaving: Option<Box<ValidatorState>>,
@@ -251,6 +258,14 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
                 })?;
                 self.credit(to, amount)?;
             }
+            Change::Statement {
+                statement,
+                relation,
+                ids,
+            } => {
+                self.state.put(StateKey::Statement { statement }, &relation);
+                self.state.put(StateKey::StatementIds, &ids);
+            }
             Change::Members { leaving, joining } => {
                 if let Some(mut record) = leaving {
                     self.remove_candidate(&mut record, ValidatorStatus::Removed)?;
@@ -321,6 +336,17 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
                 ref registration,
             } => {
                 return self.check_members(Some(validator), Some((registration, None)));
+            }
+            ProposalContent::RegisterStatement {
+                statement,
+                ref relation,
+            } => {
+                let registry = &self.rules.statements;
+                return Ok(Change::Statement {
+                    ids: registry.check_registration(self.state, statement, relation)?,
+                    statement,
+                    relation: relation.clone(),
+                });
             }
         }
         Ok(Change::Config(config))

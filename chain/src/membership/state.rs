@@ -7,6 +7,7 @@ use pyralog_primitives::governance::{ProposalContent, Title, VoteOption};
 use pyralog_primitives::staking::Moniker;
 use pyralog_primitives::state_proof::STATE_VALUE_BYTES_MAX;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
+use pyralog_primitives::zk::KEY_BYTES_MAX;
 use pyralog_primitives::{
     Address, Amount, BasisPoints, BlockCount, FailureCode, Height, ProposalId, PublicKey,
     TimestampMs, VotingPower,
@@ -50,7 +51,7 @@ state_values! {
     Economy: 160,
     Offenders: 4 + VALIDATOR_COUNT_MAX * 30,
     OpenProposals: 12 + OPEN_COUNT_MAX * 40,
-    ProposalState: 1024,
+    ProposalState: 1024 + KEY_BYTES_MAX,
     VoteState: 1,
     Tally: 64,
 }

@@ -9,16 +9,18 @@
 //!   the transaction is verified for them if the first source turns out to send
 //!   forgeries;
 //! - a signature found valid or forged is not verified again while the result is cached.
+//!
+//! The proof of a shielded transaction counts as part of its signature.
 
 mod source_queues;
 
 use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::SignatureStatus;
-use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{SignedTransactionId, TimestampMs, TransactionId};
 
 use self::source_queues::{ReleasedTransaction, SourceQueues};
+use super::admit::AdmissionState;
 use super::batch::{Batch, QueuedTransaction, SignatureCheck, VerifiedBatch, VerifiedGroup};
 use super::expiring_cache::ExpiringCache;
 use super::key::IdKey;
@@ -28,7 +30,9 @@ use super::rejection::Rejection;
 use super::rules::AdmissionRules;
 use super::{Accounts, Admitted};
 
-pub use self::source_queues::{OTHER_SOURCE_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX};
+pub use self::source_queues::{
+    OTHER_SOURCE_COUNT_MAX, PROOF_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX,
+};
 
 /// Maximum number of cached signature results, valid or forged. Each takes about 150
 /// bytes. Too low, below the capacity of a full pool: transactions in proposals are
@@ -181,7 +185,7 @@ impl AdmissionQueue {
         self.signature_cache.evict_expired(now);
         let judged = self.signature_cache.get(&signed_id.into()).copied();
         if judged == Some(CachedSignatureStatus::Forged) {
-            return Submission::Rejected(AdmissionRules::signature_rejection(facts.transaction()));
+            return Submission::Rejected(AdmissionRules::forgery_rejection(facts.transaction()));
         }
         if let Some(noted) = self.queues.add_source(source, &signed_id) {
             return if noted {
@@ -191,6 +195,9 @@ impl AdmissionQueue {
             };
         }
         if let Err(rejection) = self.rules.check_terms(facts, pool.next_height()) {
+            return Submission::Rejected(rejection);
+        }
+        if let Err(rejection) = pool.check_shielded(facts) {
             return Submission::Rejected(rejection);
         }
         let signature = match judged {
@@ -264,6 +271,7 @@ impl AdmissionQueue {
         for VerifiedGroup {
             source,
             results: judged,
+            ..
         } in verified.groups
         {
             for (waiting, verdict) in judged {
@@ -294,7 +302,7 @@ impl AdmissionQueue {
         now: TimestampMs,
         settled: Dequeued,
         pool: &mut Mempool,
-        account: AccountState,
+        state: AdmissionState,
     ) -> AdmissionOutcome {
         let signed_id = settled.pool_transaction().signed_id();
         if settled.waiting.signature == SignatureCheck::Required {
@@ -308,7 +316,7 @@ impl AdmissionQueue {
             source,
             id,
             signed_id,
-            result: pool.admit_with_account(now, checked, account),
+            result: pool.admit_with_state(now, checked, state),
         }
     }
 
@@ -323,7 +331,7 @@ impl AdmissionQueue {
         let facts = settled.pool_transaction();
         self.signature_cache
             .insert(now, facts.signed_id().into(), CachedSignatureStatus::Forged);
-        let rejection = AdmissionRules::signature_rejection(facts.transaction());
+        let rejection = AdmissionRules::forgery_rejection(facts.transaction());
         let first = std::iter::once(settled.source);
         for source in first.chain(settled.released.other_sources.iter().copied()) {
             self.suspects.insert(now, source, ());
@@ -368,16 +376,10 @@ fn read_accounts<A: Accounts>(
     verified: &VerifiedBatch,
     pool: &Mempool,
     accounts: &A,
-) -> Result<Vec<AccountState>, A::Error> {
+) -> Result<Vec<AdmissionState>, A::Error> {
     let signature_cache = verified.groups.iter().flat_map(|group| &group.results);
     signature_cache
         .filter(|(_, verdict)| *verdict == SignatureStatus::Valid)
-        .map(|(waiting, _)| {
-            let checked = waiting.transaction.pool_transaction();
-            match pool.account_of(checked) {
-                Some(account) => Ok(account),
-                None => accounts.account(&checked.sender()),
-            }
-        })
+        .map(|(waiting, _)| pool.read_state(waiting.transaction.pool_transaction(), accounts))
         .collect()
 }

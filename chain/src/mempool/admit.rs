@@ -1,15 +1,20 @@
 //! Admits transactions to the pool, with all checks in order.
 
 use pyralog_primitives::state::AccountState;
-use pyralog_primitives::transaction::NONCE_GAP_MAX;
+use pyralog_primitives::transaction::{NONCE_GAP_MAX, Transaction};
 use pyralog_primitives::{Amount, Nonce, TimestampMs};
 
 use super::pool::{Mempool, RemovedEntry};
-use super::pool_transaction::PoolTransaction;
+use super::pool_transaction::{PoolTransaction, Unverified};
 use super::queue::{Arrival, Entry, Queue};
 use super::rejection::Rejection;
+use super::shielded::check_state;
 use super::status::{EvictionReason, RemovalReason, RemovedTransaction};
 use super::{Accounts, AdmissionResult};
+use crate::shielded::InvalidShielded;
+
+/// The sender's account, or the reason why the chain rejects the notes of the transaction.
+pub(super) type AdmissionState = Result<AccountState, InvalidShielded>;
 
 /// Divisor of the minimum price increase of a replacement: 10 %. Too low: each
 /// replacement is gossiped to all nodes nearly for free. Too high: replacing a stuck
@@ -42,31 +47,37 @@ impl Mempool {
         checked: PoolTransaction,
         accounts: &A,
     ) -> Result<AdmissionResult, A::Error> {
-        let account = match self.account_of(&checked) {
-            Some(account) => account,
+        let state = self.read_state(&checked, accounts)?;
+        Ok(self.admit_with_state(now, checked, state))
+    }
+
+    /// Reads what the admission of a transaction needs from the chain.
+    pub(super) fn read_state<A: Accounts>(
+        &self,
+        checked: &PoolTransaction,
+        accounts: &A,
+    ) -> Result<AdmissionState, A::Error> {
+        let account = match self.senders.get(&checked.sender()) {
+            Some(queue) => queue.account,
             None => accounts.account(&checked.sender())?,
         };
-        Ok(self.admit_with_account(now, checked, account))
+        Ok(check_state(checked.body(), accounts)?.map(|()| account))
     }
 
-    /// Returns the sender's account if the pool has it.
-    pub(super) fn account_of(&self, checked: &PoolTransaction) -> Option<AccountState> {
-        Some(self.senders.get(&checked.sender())?.account)
-    }
-
-    /// Validates and admits a transaction whose sender has this account.
-    pub(super) fn admit_with_account(
+    /// Validates and admits a transaction with the result of [`Self::read_state`].
+    pub(super) fn admit_with_state(
         &mut self,
         now: TimestampMs,
         checked: PoolTransaction,
-        account: AccountState,
+        state: AdmissionState,
     ) -> AdmissionResult {
         self.past.evict_expired(now);
         let id = checked.id();
         if self.is_known(&id) {
             return AdmissionResult::Known;
         }
-        match self.insert_and_evict(checked, account) {
+        let account = state.map_err(Rejection::from);
+        match account.and_then(|account| self.insert_and_evict(checked, account)) {
             Ok(left) => {
                 self.past.erase(&id);
                 self.past.record(now, &left);
@@ -108,16 +119,8 @@ impl Mempool {
         checked: PoolTransaction,
         account: AccountState,
     ) -> Result<Vec<(RemovedEntry, RemovedTransaction)>, Rejection> {
-        self.rules.check_terms(&checked, self.next_height())?;
+        let slot = self.check_admission(&checked, account)?;
         let (id, sender, nonce) = (checked.id(), checked.sender(), checked.nonce());
-        let slot = {
-            let queue = self.senders.get(&sender);
-            let account = queue.map_or(account, |queue| queue.account);
-            check_nonce(nonce, account.nonce)?;
-            let slot = self.find_slot(queue, &checked)?;
-            check_balance(queue, &checked, &account)?;
-            slot
-        };
         let mut gone = Vec::new();
         let (nonce_gone, departure) = match slot {
             QueueSlot::Free => (None, RemovalReason::Replaced { by: id }),
@@ -142,6 +145,44 @@ impl Mempool {
         self.put(Entry::new(checked, arrival), account);
         gone.extend(self.remove_unpayable(sender));
         Ok(gone)
+    }
+
+    fn check_admission(
+        &self,
+        checked: &PoolTransaction,
+        account: AccountState,
+    ) -> Result<QueueSlot, Rejection> {
+        self.rules.check_terms(checked, self.next_height())?;
+        self.check_shielded(checked)?;
+        let queue = self.senders.get(&checked.sender());
+        let account = queue.map_or(account, |queue| queue.account);
+        check_nonce(checked.nonce(), account.nonce)?;
+        let slot = self.find_slot(queue, checked)?;
+        check_balance(queue, checked, &account)?;
+        Ok(slot)
+    }
+
+    /// Returns the rejection that a shielded transaction would get even with a valid proof. Call it
+    /// before [`super::AdmissionQueue::submit`]: one proof can be signed any number of times, and
+    /// verifying it costs far more than these checks.
+    pub fn precheck<A: Accounts>(
+        &self,
+        transaction: &Transaction,
+        accounts: &A,
+    ) -> Result<Option<Rejection>, A::Error> {
+        let body = &transaction.body;
+        if body.shielded_action().is_none() || self.is_known(&transaction.id()) {
+            return Ok(None);
+        }
+        if let Err(rejection) = self.rules.check_form(body) {
+            return Ok(Some(rejection));
+        }
+        let unverified = Unverified::new(transaction.clone());
+        let checked = unverified.pool_transaction();
+        let account = self.read_state(checked, accounts)?.map_err(Rejection::from);
+        Ok(account
+            .and_then(|account| self.check_admission(checked, account))
+            .err())
     }
 
     fn find_slot(

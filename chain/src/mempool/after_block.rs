@@ -66,8 +66,8 @@ impl Mempool {
     }
 
     /// Updates the pool to another branch. Transactions of abandoned blocks are added
-    /// again, in their order, if they are still valid on the new branch. A read error
-    /// changes nothing.
+    /// again, in their order, if they are still valid on the new branch; the roots and
+    /// nullifiers of shielded ones are not checked against it. A read error changes nothing.
     pub fn on_reorg<A: Accounts>(
         &mut self,
         now: TimestampMs,

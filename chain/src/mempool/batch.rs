@@ -1,11 +1,16 @@
-//! Batch of transactions for signature verification.
+//! Batch of transactions for the verification of signatures and shielded proofs.
 //!
 //! A batch owns its data, so any thread can verify it concurrently.
 
+use std::sync::Arc;
+
 use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
+use pyralog_primitives::transaction::TransactionBody;
 
 use super::admission::Source;
 use super::pool_transaction::Unverified;
+use crate::shielded::are_proofs_valid;
+use crate::statements::StatementRegistry;
 
 /// Unverified transactions, grouped by source. Each batch must be completed by the
 /// [`super::AdmissionQueue`] that it came from.
@@ -13,6 +18,7 @@ use super::pool_transaction::Unverified;
 #[derive(Debug)]
 pub struct Batch {
     pub(super) groups: Vec<Group>,
+    pub(super) statements: Arc<StatementRegistry>,
 }
 
 /// Transactions of one source in a batch.
@@ -31,12 +37,29 @@ pub(super) struct QueuedTransaction {
     pub(super) signature: SignatureCheck,
 }
 
-/// Verification status of a signature.
+impl QueuedTransaction {
+    pub(super) fn is_shielded(&self) -> bool {
+        self.body().shielded_action().is_some()
+    }
+
+    fn body(&self) -> &TransactionBody {
+        self.transaction.pool_transaction().body()
+    }
+
+    /// Reports whether the transaction has a proof to verify, given the verdict on its signature.
+    fn has_unverified_proof(&self, signature: SignatureStatus) -> bool {
+        self.signature == SignatureCheck::Required
+            && signature == SignatureStatus::Valid
+            && self.is_shielded()
+    }
+}
+
+/// Verification status of a signature and, in a shielded transaction, of the proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SignatureCheck {
     /// The signature must be verified.
     Required,
-    /// The signature is cached as valid.
+    /// The signature and any shielded proof are cached as valid.
     Cached,
     /// The pool already knows the transaction, perhaps with another signature; no
     /// verification is needed.
@@ -54,6 +77,7 @@ pub struct VerifiedBatch {
 #[derive(Debug)]
 pub(super) struct VerifiedGroup {
     pub(super) source: Source,
+    is_suspect: bool,
     pub(super) results: Vec<(QueuedTransaction, SignatureStatus)>,
 }
 
@@ -68,7 +92,7 @@ impl Batch {
         self.groups.is_empty()
     }
 
-    /// Verifies all signatures. Stops at the first forged signature of a source, to limit
+    /// Verifies all signatures and proofs. Stops at the first forgery of a source, to limit
     /// the cost for others. Sources that recently sent forgeries are verified in separate
     /// batches.
     pub fn verify(self) -> VerifiedBatch {
@@ -88,10 +112,40 @@ impl Batch {
             })
             .collect();
         let groups = self.groups.into_iter().zip(verdicts);
-        VerifiedBatch {
-            groups: groups
-                .map(|(group, verdicts)| group.into_verified(verdicts))
-                .collect(),
+        let groups = groups.map(|(group, verdicts)| group.into_verified(verdicts));
+        let mut groups: Vec<VerifiedGroup> = groups.collect();
+        let trusted = groups.iter().filter(|group| !group.is_suspect);
+        let together: Vec<_> = trusted.flat_map(VerifiedGroup::unverified_proofs).collect();
+        let are_trusted_valid = are_proofs_valid(&self.statements, &together);
+        for group in &mut groups {
+            if group.is_suspect || !are_trusted_valid {
+                group.verify_proofs_singly(&self.statements);
+            }
+        }
+        VerifiedBatch { groups }
+    }
+}
+
+impl VerifiedGroup {
+    fn unverified_proofs(&self) -> impl Iterator<Item = &TransactionBody> {
+        let results = self.results.iter();
+        let unverified =
+            results.filter(|(waiting, verdict)| waiting.has_unverified_proof(*verdict));
+        unverified.map(|(waiting, _)| waiting.body())
+    }
+
+    /// Verifies proofs up to the first invalid one, and marks the later ones as unverified.
+    fn verify_proofs_singly(&mut self, statements: &StatementRegistry) {
+        let mut has_forged = false;
+        for (waiting, verdict) in &mut self.results {
+            if !waiting.has_unverified_proof(*verdict) {
+                continue;
+            }
+            if has_forged {
+                *verdict = SignatureStatus::Unverified;
+            } else if !are_proofs_valid(statements, &[waiting.body()]) {
+                (*verdict, has_forged) = (SignatureStatus::Invalid, true);
+            }
         }
     }
 }
@@ -121,6 +175,7 @@ impl Group {
         };
         VerifiedGroup {
             source: self.source,
+            is_suspect: self.is_suspect,
             results: self.waiting.into_iter().map(judge).collect(),
         }
     }

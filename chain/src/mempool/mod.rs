@@ -16,6 +16,7 @@
 //!
 //! Invariants of [`Mempool`], after every call:
 //! - at most one transaction per sender and nonce, and at most one entry per id;
+//! - at most one transaction per nullifier, and none whose notes are spent;
 //! - the balance that a sender had when a block last changed its account covers all its
 //!   pending transactions up to any nonce;
 //! - the memory is at most [`Limits::bytes_max`], of which transactions behind nonce gaps
@@ -49,16 +50,19 @@ mod priority;
 mod queue;
 mod rejection;
 mod rules;
+mod shielded;
 mod small_order;
 mod status;
 
 use pyralog_primitives::Address;
-use pyralog_primitives::state::AccountState;
+use pyralog_primitives::state::{AccountState, StateKey};
+
+use crate::shielded::ShieldedPool;
 
 pub use admission::{
     AccountReadError, AdmissionOutcome, AdmissionQueue, AdmissionResult, OTHER_SOURCE_COUNT_MAX,
-    SIGNATURE_CACHE_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX, SUSPECT_COUNT_MAX, Source,
-    Submission,
+    PROOF_COUNT_MAX, SIGNATURE_CACHE_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX,
+    SUSPECT_COUNT_MAX, Source, Submission,
 };
 pub use admit::Admitted;
 pub use after_block::{Included, NewTip, ReorgResult};
@@ -77,11 +81,17 @@ pub use status::{
     RemovedTransaction, Standing, Status,
 };
 
-/// Reader of accounts, as of the last block reported to the pool.
+/// Reader of accounts and of the shielded pool, as of the last block reported to the pool.
 pub trait Accounts {
-    /// Error when an account cannot be read.
+    /// Error when the state cannot be read.
     type Error;
 
     /// Returns the account of this address, or the default if it was never funded.
     fn account(&self, address: &Address) -> Result<AccountState, Self::Error>;
+
+    /// Reports whether the state has a key: a nullifier, or a root of the note tree.
+    fn contains(&self, key: &StateKey) -> Result<bool, Self::Error>;
+
+    /// Returns the state of the shielded pool.
+    fn shielded_pool(&self) -> Result<ShieldedPool, Self::Error>;
 }

@@ -4,6 +4,7 @@
 //! which keep queues, indexes and totals consistent.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::{NONCE_GAP_MAX, TRANSACTION_BYTES_MAX};
@@ -17,8 +18,10 @@ use super::key::{IdKey, Lookup};
 use super::pool_transaction::{ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction};
 use super::queue::{Arrival, Entry, Queue};
 use super::rules::AdmissionRules;
+use super::shielded::ShieldedIndex;
 use super::status::{Past, Standing, Status};
 use crate::config::ChainConfig;
+use crate::statements::StatementRegistry;
 
 /// Capacity limits of the pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +104,9 @@ pub struct Mempool {
     signed_ids: Lookup<IdKey, (Address, Nonce)>,
     /// Positions by the last height at which the transaction is valid.
     expiry: BTreeMap<(Height, Arrival), (Address, Nonce)>,
+    pub(super) shielded: ShieldedIndex,
+    pub(super) shielded_deposit: Amount,
+    pub(super) statements: Arc<StatementRegistry>,
     pub(super) indexes: Indexes,
     weight: u64,
     pub(super) past: Past,
@@ -139,6 +145,9 @@ impl Mempool {
             ids: Lookup::new(),
             signed_ids: Lookup::new(),
             expiry: BTreeMap::new(),
+            shielded: ShieldedIndex::default(),
+            shielded_deposit: Amount::ZERO,
+            statements: Arc::default(),
             indexes: Indexes::new(base_fee),
             weight: 0,
             past: Past::new(),
@@ -151,6 +160,7 @@ impl Mempool {
     pub fn set_config(&mut self, config: &ChainConfig) {
         self.rules.parameters = config.parameters;
         self.rate_limit = config.free_transactions_per_block();
+        self.shielded_deposit = config.shielded_deposit();
     }
 
     /// Returns the number of pending transactions.
@@ -261,6 +271,7 @@ impl Mempool {
         self.signed_ids.insert(signed_id.into(), (sender, nonce));
         let last = (checked.body().valid_until, entry.arrival);
         self.expiry.insert(last, (sender, nonce));
+        self.shielded.insert(checked.body(), (sender, nonce));
         let queue = self
             .senders
             .entry(sender)
@@ -284,6 +295,7 @@ impl Mempool {
         self.signed_ids.remove(&checked.signed_id().into());
         self.expiry
             .remove(&(checked.body().valid_until, entry.arrival));
+        self.shielded.remove(checked.body(), (sender, nonce));
         Some(RemovedEntry { entry, account })
     }
 

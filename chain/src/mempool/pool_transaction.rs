@@ -120,14 +120,14 @@ impl PoolTransaction {
     /// Returns the memory counted against [`super::Limits::bytes_max`].
     pub fn weight(&self) -> ByteCount {
         let actions = self.body().actions.len() as u64;
-        let is_proposal = |action: &&Action| {
+        let is_large = |action: &&Action| {
             matches!(
                 action,
-                Action::Governance(GovernanceAction::SubmitProposal { .. })
+                Action::Governance(GovernanceAction::SubmitProposal { .. }) | Action::Shielded(_)
             )
         };
-        // The content of a proposal takes more memory than its encoding.
-        let actions = actions + 2 * self.body().actions.iter().filter(is_proposal).count() as u64;
+        // The content of a proposal and the index of nullifiers take more memory than the encoding.
+        let actions = actions + 2 * self.body().actions.iter().filter(is_large).count() as u64;
         let overhead = ENTRY_OVERHEAD_BYTES.get() + ACTION_OVERHEAD_BYTES.get() * actions;
         ByteCount::new(self.0.bytes.get() + overhead)
     }
@@ -221,5 +221,5 @@ fn signed_id(id: TransactionId, signature: &Signature) -> SignedTransactionId {
 
 fn spends(body: &TransactionBody) -> Option<Amount> {
     let transfers = body.actions.iter().map(Action::transferred_amount);
-    Amount::checked_sum(std::iter::once(body.fee_max).chain(transfers))
+    Amount::checked_sum(std::iter::once(body.sender_fee_max()).chain(transfers))
 }

@@ -4,6 +4,7 @@ use pyralog_primitives::transaction::TransactionError;
 use pyralog_primitives::{Amount, ByteCount, Compute, Height, Nonce};
 
 use super::status::Standing;
+use crate::shielded::InvalidShielded;
 
 /// Reason why a transaction was not admitted to the mempool. Errors that the ledger also
 /// reports have the same [`Self::reason`] there.
@@ -20,7 +21,7 @@ pub enum Rejection {
         /// Maximum size allowed by the parameters.
         max: ByteCount,
     },
-    /// `compute_max` is below the cost of an empty transaction.
+    /// `compute_max` is below the cost of an empty transaction, or of a shielded one.
     #[error("compute_max is too low: {given}, the minimum is {min}")]
     TooLittleCompute {
         /// `compute_max` of the transaction.
@@ -129,6 +130,12 @@ pub enum Rejection {
         /// base fee.
         tip_min: Amount,
     },
+    /// The transaction breaks a rule of the shielded pool.
+    #[error(transparent)]
+    Shielded(#[from] InvalidShielded),
+    /// Another pending transaction spends one of the notes.
+    #[error("a pending transaction already spends one of the notes; wait until it is final")]
+    NotePending,
 }
 
 impl Rejection {
@@ -137,6 +144,7 @@ impl Rejection {
         match self {
             Self::Malformed(TransactionError::WrongNetwork { .. }) => "wrong_network",
             Self::Malformed(TransactionError::NoAction) => "no_action",
+            Self::Malformed(TransactionError::ProofNotAlone) => "proof_not_alone",
             Self::Malformed(TransactionError::TooLong { .. }) | Self::TooLarge { .. } => {
                 "too_large"
             }
@@ -154,6 +162,8 @@ impl Rejection {
             Self::SenderLimit { .. } => "sender_limit",
             Self::ReplacementUnderpriced { .. } => "replacement_underpriced",
             Self::PoolFull { .. } => "pool_full",
+            Self::Shielded(invalid) => invalid.reason(),
+            Self::NotePending => "note_pending",
         }
     }
 
@@ -164,8 +174,12 @@ impl Rejection {
             | Self::NonceTooHigh { .. }
             | Self::BalanceTooLow { .. }
             | Self::SenderLimit { .. }
-            | Self::PoolFull { .. } => true,
+            | Self::PoolFull { .. }
+            | Self::NotePending
+            // This node may lag behind the one that the wallet has scanned.
+            | Self::Shielded(InvalidShielded::UnknownRoot) => true,
             Self::Malformed(_)
+            | Self::Shielded(_)
             | Self::TooLarge { .. }
             | Self::TooLittleCompute { .. }
             | Self::ComputeAboveBlock { .. }
@@ -186,6 +200,9 @@ impl Rejection {
                 | Self::TooLittleCompute { .. }
                 | Self::ComputeAboveBlock { .. }
                 | Self::FeeTooLow { .. }
+                | Self::Shielded(
+                    InvalidShielded::InvalidProof | InvalidShielded::DuplicateNullifier
+                )
         )
     }
 }

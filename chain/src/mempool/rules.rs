@@ -9,8 +9,9 @@ use pyralog_primitives::{Amount, BadSignature, GenesisHash, Height};
 use super::pool_transaction::PoolTransaction;
 use super::rejection::Rejection;
 use super::small_order::reject_small_order;
-use crate::compute::TRANSACTION_COMPUTE;
+use crate::compute::compute_min;
 use crate::fees::worst_fee;
+use crate::shielded::InvalidShielded;
 
 /// Network and its parameters.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +30,7 @@ impl AdmissionRules {
             let (expected, found) = (self.genesis, body.genesis);
             return Err(TransactionError::WrongNetwork { expected, found }.into());
         }
-        if body.actions.is_empty() {
-            return Err(TransactionError::NoAction.into());
-        }
+        body.check_actions()?;
         let (tip, fee_max) = (body.tip, body.fee_max);
         if tip > fee_max {
             return Err(TransactionError::TipAboveFee { tip, fee_max }.into());
@@ -66,7 +65,7 @@ impl AdmissionRules {
     }
 
     fn check_compute(&self, body: &TransactionBody) -> Result<(), Rejection> {
-        let (given, min) = (body.compute_max, TRANSACTION_COMPUTE);
+        let (given, min) = (body.compute_max, compute_min(body));
         if given < min {
             return Err(Rejection::TooLittleCompute { given, min });
         }
@@ -105,9 +104,12 @@ impl AdmissionRules {
         Ok(())
     }
 
-    /// Returns the rejection of a transaction whose signature verification failed: an
-    /// invalid signature, or a sender key that is not a curve point.
-    pub(super) fn signature_rejection(transaction: &Transaction) -> Rejection {
+    /// Returns the rejection of a transaction whose verification failed: an invalid signature or
+    /// shielded proof, or a sender key that is not a curve point.
+    pub(super) fn forgery_rejection(transaction: &Transaction) -> Rejection {
+        if transaction.body.shielded_action().is_some() && transaction.verify_signature().is_ok() {
+            return InvalidShielded::InvalidProof.into();
+        }
         let signer = transaction.body.sender;
         match signer.check_strength() {
             Err(weak) => TransactionError::from(weak).into(),

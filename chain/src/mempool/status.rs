@@ -5,6 +5,7 @@ use pyralog_primitives::{Amount, Height, Nonce, TimestampMs, TransactionId};
 use super::expiring_cache::ExpiringCache;
 use super::key::IdKey;
 use super::rejection::Rejection;
+use crate::shielded::InvalidShielded;
 
 /// Maximum number of remembered included transactions. Each takes about 150 bytes. Too
 /// low: the transactions of a busy hour are discarded early.
@@ -129,6 +130,9 @@ pub enum EvictionReason {
         /// Next nonce of the account.
         next: Nonce,
     },
+    /// A block has made the shielded transaction invalid.
+    #[error(transparent)]
+    Shielded(InvalidShielded),
 }
 
 impl EvictionReason {
@@ -140,6 +144,7 @@ impl EvictionReason {
             Self::SenderLimit => "sender_limit",
             Self::BalanceTooLow { .. } => "balance_too_low",
             Self::NonceTooLow { .. } => "nonce_too_low",
+            Self::Shielded(invalid) => invalid.reason(),
         }
     }
 

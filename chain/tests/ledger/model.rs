@@ -242,6 +242,9 @@ impl Model {
             Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
                 unreachable!("the tests of memberships have their own model")
             }
+            Action::Shielded(_) | Action::VerifyProof { .. } => {
+                unreachable!("the model has no proofs")
+            }
             Action::Notarize { digest } => {
                 if self.notarized.contains_key(digest) {
                     return Err(ActionError::AlreadyNotarized);
@@ -342,5 +345,6 @@ fn cost(action: &Action) -> u64 {
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => 6000,
         Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => 400_000,
+        Action::Shielded(_) | Action::VerifyProof { .. } => unreachable!("the model has no proofs"),
     }
 }

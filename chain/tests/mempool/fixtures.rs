@@ -7,10 +7,11 @@ use pyralog_chain::mempool::{
     Accounts, AdmissionResult, AdmissionRules, BlockSpace, Included, Limits, Mempool, NewTip,
     PoolTransaction, Rejection, Standing, Status,
 };
+use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::{Bytes, List, Version};
-use pyralog_primitives::state::AccountState;
+use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, Domain, GenesisHash, Height, Nonce, PublicKey, Signature,
@@ -206,6 +207,14 @@ impl Accounts for MemoryAccounts {
             return Err(ReadError);
         }
         Ok(self.accounts.get(address).copied().unwrap_or_default())
+    }
+
+    fn contains(&self, _: &StateKey) -> Result<bool, ReadError> {
+        Ok(false)
+    }
+
+    fn shielded_pool(&self) -> Result<ShieldedPool, ReadError> {
+        Ok(ShieldedPool::default())
     }
 }
 

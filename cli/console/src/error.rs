@@ -44,7 +44,7 @@ pub enum ConsoleError {
         bytes_max: usize,
     },
     /// The output file exists.
-    #[error("{} exists; choose another name, or pass --force to replace it", path.display())]
+    #[error("{} exists; choose another name, or remove it", path.display())]
     FileExists {
         /// Output file.
         path: PathBuf,

@@ -154,12 +154,15 @@ pub fn format_rows(rows: &[Row]) -> String {
     format_table(&rows)
 }
 
-/// Formats names and values as an aligned table.
+/// Formats names and values as an aligned table. The further lines of a value are marked, so that an
+/// untrusted value cannot add rows.
 pub fn format_table(rows: &[(&str, &dyn Display)]) -> String {
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-    let lines = rows
-        .iter()
-        .map(|(name, value)| format!("{name:width$}  {value}").trim_end().to_owned() + "\n");
+    let line_break = format!("\n{:width$}| ", "");
+    let lines = rows.iter().map(|(name, value)| {
+        let row = format!("{name:width$}  {value}");
+        row.trim_end().replace('\n', &line_break) + "\n"
+    });
     lines.collect()
 }
 
@@ -171,5 +174,11 @@ mod tests {
     fn table_is_aligned_without_trailing_spaces() {
         let text = format_table(&[("name", &"alice"), ("public key", &1), ("note", &"")]);
         assert_eq!(text, "name        alice\npublic key  1\nnote\n");
+    }
+
+    #[test]
+    fn value_cannot_add_a_row() {
+        let text = format_table(&[("value", &"x\nvalue  forged\n")]);
+        assert_eq!(text, "value  x\n     | value  forged\n");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::governance::{Release, Title, VoteOption};
 use pyralog_primitives::{Amount, Height, ProposalId, VotingPower};
@@ -144,6 +144,45 @@ Examples:
         #[command(flatten)]
         proposal: ProposalOptions,
     },
+    /// Propose to register a statement, so that the chain verifies its proofs
+    #[command(after_help = "\
+A shielded-transfer statement opens the shielded pool, or replaces its key.
+Whoever can forge proofs for that key can empty the pool.
+
+Examples:
+  pyralog gov propose statement 10 append-batch --title 'Batches' --from alice
+  pyralog gov propose statement 11 shielded-transfer --key transfer.vk.json \\
+      --title 'Open the pool' --from alice")]
+    #[command(
+        override_usage = "pyralog gov propose statement --title <TEXT> --from <KEY> <ID> <KIND>"
+    )]
+    Statement {
+        /// Unused statement id
+        id: u32,
+        /// Relation that it proves
+        #[arg(value_enum)]
+        kind: RelationKind,
+        /// Verifying key of a circuit, from `pyralog-zk ceremony import`
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
+        #[command(flatten)]
+        proposal: ProposalOptions,
+    },
+}
+
+/// Kind of a statement.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum RelationKind {
+    /// Circuit of the shielded pool
+    ShieldedTransfer,
+    /// Any other circuit
+    Groth16,
+    /// STARK of a Merkle path
+    MerkleInclusion,
+    /// STARK of a batch of records
+    AppendBatch,
+    /// STARK of a chain of headers
+    HeaderLinkage,
 }
 
 #[derive(Debug, Args)]

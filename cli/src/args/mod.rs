@@ -13,8 +13,10 @@ mod peers;
 mod proofs;
 mod queries;
 mod rows;
+mod shielded;
 mod sql;
 mod stake;
+mod timelock;
 mod transactions;
 mod validator;
 
@@ -36,7 +38,7 @@ pub(crate) use genesis::{
     AddAccount, AddBootstrapPeer, AddValidator, FetchGenesis, GenesisCommand, NewGenesis,
     WriteGentx,
 };
-pub(crate) use gov::{GovCommand, ProposeCommand};
+pub(crate) use gov::{GovCommand, ProposeCommand, RelationKind};
 pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,
     ProvePossession, ShowKey, SignText, VerifyText,
@@ -52,8 +54,12 @@ pub(crate) use queries::{
     QueryJournalEntry, QueryMissedBlocks, QueryNotarization, QueryReceipt,
 };
 pub(crate) use rows::ProveRow;
+pub(crate) use shielded::{
+    ProvingKeySource, ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey,
+};
 pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
+pub(crate) use timelock::TimelockCommand;
 pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction};
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
 
@@ -208,6 +214,12 @@ Examples:
     /// Submit proposals and vote on them
     #[command(subcommand)]
     Gov(GovCommand),
+    /// Hold and transfer tokens privately
+    #[command(subcommand)]
+    Shielded(ShieldedCommand),
+    /// Encrypt a file so that opening it takes time
+    #[command(subcommand)]
+    Timelock(TimelockCommand),
     /// Save, verify and report evidence of double-signing
     #[command(subcommand)]
     Evidence(EvidenceCommand),

@@ -133,6 +133,13 @@ pub(crate) enum ProofSubject {
         #[command(flatten)]
         target: ProofTarget,
     },
+    /// Prove that the chain has verified a proof of a claim, or that it has not
+    Claim {
+        /// Hash of the claim, from the event of `pyralog tx verify-proof`
+        digest: Hash,
+        #[command(flatten)]
+        target: ProofTarget,
+    },
     /// Prove the result of a transaction
     Receipt {
         /// Transaction id: 64 hex digits

@@ -70,6 +70,8 @@ Examples:
     Receipt(QueryReceipt),
     /// List the validators and their voting power
     Validators,
+    /// List the statements whose proofs the chain verifies
+    Statements,
 }
 
 /// Height of the queried state.

@@ -81,6 +81,22 @@ Examples:
   pyralog tx notarize --file contract.pdf --from alice --wait --provable
   pyralog tx notarize $(b3sum --no-names contract.pdf) --from alice"))]
     Notarize(Notarize),
+    /// Have the chain verify a proof, and record its claim
+    #[command(after_help = sends!("\
+`pyralog query statements` lists the statements. The claim is recorded under the
+hash of the statement and the public inputs, which the event shows.
+
+Examples:
+  pyralog-zk export bid.proof bid.tx.json --claim bid.claim.json
+  pyralog tx verify-proof 2 bid.tx.json --from alice --wait"))]
+    VerifyProof {
+        /// Statement id, from `pyralog query statements`
+        statement: u32,
+        /// File that `pyralog-zk export` has written
+        file: PathBuf,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
     /// Show the status of a transaction
     #[command(after_help = "\
 Examples:

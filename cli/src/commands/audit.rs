@@ -89,6 +89,16 @@ pub(super) fn run(args: &AuditDatabase, context: &Context<'_>) -> Result<Exit, C
             CliError::Node(error) => CliError::AuditNeedsNode(error),
             error => error,
         })?;
+        let reported = latest
+            .as_ref()
+            .map_or(0, |latest| latest.anchor.count.get());
+        if let Some(stored) = anchors.last().filter(|last| last.count.get() > reported) {
+            problems.push(format!(
+                "the node reports {reported} anchored records, but the database has an anchor of {}: \
+                 the node is behind or lies; use another one",
+                stored.count
+            ));
+        }
         problems.extend(compare(
             &log,
             latest.as_ref().map(|latest| &latest.anchor),

@@ -211,6 +211,13 @@ fn subject_text(key: &StateKey) -> String {
             validator,
         } => format!("tally of {validator} on proposal {proposal}"),
         StateKey::Offenders => "the recent offenders".to_owned(),
+        StateKey::StatementIds => "the statement registry".to_owned(),
+        StateKey::Statement { statement } => format!("statement {statement}"),
+        StateKey::VerifiedClaim { digest } => format!("claim {digest}"),
+        StateKey::ShieldedPool => "the shielded pool".to_owned(),
+        StateKey::ShieldedAction { index } => format!("shielded action {index}"),
+        StateKey::NoteRoot { root } => format!("root {root} of the note tree"),
+        StateKey::Nullifier { nullifier } => format!("nullifier {nullifier}"),
     }
 }
 
@@ -254,6 +261,12 @@ fn value_rows(key: &StateKey, value: &[u8]) -> Option<Vec<Row>> {
         StateKey::Offence { .. } => {
             let state = OffenceState::decode(value).ok()?;
             vec![("in block", state.height.to_string())]
+        }
+        StateKey::VerifiedClaim { .. } => {
+            vec![(
+                "verified in",
+                format!("block {}", pyralog_primitives::Height::decode(value).ok()?),
+            )]
         }
         StateKey::MissedBlocks { .. } => {
             let state = MissedBlocksState::decode(value).ok()?;

@@ -5,20 +5,24 @@ use std::path::Path;
 
 use pyralog_chain::ActionError;
 use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalStatus};
-use pyralog_console::{Row, format_rows};
+use pyralog_console::{Console, Row, format_rows};
 use pyralog_genesis::{MembershipKind, format_time};
 use pyralog_primitives::action::{Action, Name};
+use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade};
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
+use pyralog_primitives::zk::{KEY_BYTES_MAX, Relation, StatementId};
 use pyralog_primitives::{Amount, ParameterValue, ProposalId};
+use pyralog_zk::groth16::KeyHash;
+use serde::Deserialize;
 use serde_json::json;
 
 use super::json_file;
 use super::membership_state::MembershipState;
 use super::transactions::send;
 use crate::account_ref::AccountRef;
-use crate::args::{GovCommand, ProposeCommand};
+use crate::args::{GovCommand, ProposeCommand, RelationKind};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -44,6 +48,7 @@ pub(super) fn run(verb: &GovCommand, context: &Context<'_>) -> Result<(), CliErr
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of proposal")]
 fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError> {
     let address = |account: &AccountRef| account.address(|| context.keyring());
     let read =
@@ -121,6 +126,22 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
                 proposal,
             )
         }
+        ProposeCommand::Statement {
+            id,
+            kind,
+            key,
+            proposal,
+        } => {
+            let statement = StatementId::new(*id);
+            let relation = read_relation(*kind, key.as_deref(), context.console)?;
+            (
+                ProposalContent::RegisterStatement {
+                    statement,
+                    relation,
+                },
+                proposal,
+            )
+        }
     };
     let action = GovernanceAction::SubmitProposal {
         title: options.title.clone(),
@@ -132,6 +153,34 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
         &options.sending,
         context,
     )
+}
+
+fn read_relation(
+    kind: RelationKind,
+    key: Option<&Path>,
+    console: &Console,
+) -> Result<Relation, CliError> {
+    #[derive(Deserialize)]
+    struct Document {
+        content: Content,
+    }
+    #[derive(Deserialize)]
+    struct Content {
+        key: Bytes<KEY_BYTES_MAX>,
+    }
+    let read = |path| json_file::read::<Document>(path, "pyralog-zk ceremony import", console);
+    let key = key.map(read).transpose()?.map(|file| file.content.key);
+    match (kind, key) {
+        (RelationKind::ShieldedTransfer, Some(key)) => Ok(Relation::ShieldedTransfer { key }),
+        (RelationKind::Groth16, Some(key)) => Ok(Relation::Groth16 { key }),
+        (RelationKind::MerkleInclusion, None) => Ok(Relation::MerkleInclusion),
+        (RelationKind::AppendBatch, None) => Ok(Relation::AppendBatch),
+        (RelationKind::HeaderLinkage, None) => Ok(Relation::HeaderLinkage),
+        (_, None) => Err(CliError::KeyArgument(
+            "a circuit needs its verifying key; pass --key FILE",
+        )),
+        (_, Some(_)) => Err(CliError::KeyArgument("a STARK has no key; omit --key")),
+    }
 }
 
 /// Parses and checks the value of a parameter. The chain checks it too, but its failure code does not name the bounds.
@@ -236,6 +285,27 @@ fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
             &joining(registration)[..],
         ]
         .concat(),
+        ProposalContent::RegisterStatement {
+            statement,
+            relation,
+        } => {
+            let mut rows = vec![(
+                "registers",
+                format!("statement {statement}, {}", relation.kind()),
+            )];
+            rows.extend(
+                relation
+                    .key()
+                    .map(|key| ("  key", KeyHash::of(key).to_string())),
+            );
+            if matches!(relation, Relation::ShieldedTransfer { .. }) {
+                rows.push((
+                    "  effect",
+                    "this key will guard all shielded tokens".to_owned(),
+                ));
+            }
+            rows
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Small JSON files that operators exchange.
+//! JSON files that operators exchange.
 
 use std::path::Path;
 
@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use crate::describe::sanitize;
 use crate::error::CliError;
 
-/// Maximum length of a file; each has less than a kilobyte of data.
-const BYTES_MAX: usize = 16 * 1024;
+/// Maximum length of a file. The longest holds a proof that fills a transaction, in hex.
+const BYTES_MAX: usize = 1024 * 1024;
 
 /// Reads a file that the command `writer` has written.
 pub(super) fn read<T: DeserializeOwned>(

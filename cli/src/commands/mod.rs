@@ -25,9 +25,11 @@ mod queries;
 mod rows;
 mod secrets;
 mod serve;
+pub(crate) mod shielded;
 mod sql;
 mod stake;
 mod status;
+pub(crate) mod timelock;
 mod timestamps;
 mod transactions;
 mod tree_heads;
@@ -71,6 +73,8 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Validator(verb) => validator::run(verb, context)?,
         Command::Stake(verb) => stake::run(verb, context)?,
         Command::Gov(verb) => gov::run(verb, context)?,
+        Command::Shielded(verb) => shielded::run(verb, context)?,
+        Command::Timelock(verb) => timelock::run(verb, console)?,
         Command::Evidence(verb) => evidence::run(verb, context)?,
         Command::Db(verb) => db::run(verb, context)?,
         Command::Cluster(verb) => return cluster::run(verb, console),

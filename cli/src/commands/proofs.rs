@@ -71,6 +71,10 @@ fn resolve_subject<'a>(
             let key = StateKey::Notarization { digest: *digest };
             (Subject::State { key }, target)
         }
+        ProofSubject::Claim { digest, target } => {
+            let key = StateKey::VerifiedClaim { digest: *digest };
+            (Subject::State { key }, target)
+        }
         ProofSubject::MissedBlocks { validator, target } => {
             let validator = validator.address(|| context.keyring())?;
             let key = StateKey::MissedBlocks { validator };
@@ -130,7 +134,7 @@ fn min_header_height(node: &NodeClient, subject: &Subject) -> Result<Height, Nod
 }
 
 /// Downloads a proof; waits until it exists and covers all blocks of now.
-fn fetch(
+pub(super) fn fetch(
     node: &NodeClient,
     subject: &Subject,
     timeout: Timeout,

@@ -34,7 +34,33 @@ pub(super) fn run(verb: &QueryCommand, context: &Context<'_>) -> Result<(), CliE
         QueryCommand::Block(args) => query_block(args, context),
         QueryCommand::Receipt(args) => query_receipt(args, context),
         QueryCommand::Validators => query_validators(context),
+        QueryCommand::Statements => query_statements(context),
     }
+}
+
+fn query_statements(context: &Context<'_>) -> Result<(), CliError> {
+    let view = context.node()?.request(PyralogClient::statements)?;
+    let lines = view.statements.iter().map(|statement| {
+        let is_pool = Some(statement.id) == view.shielded;
+        let role = if is_pool {
+            " (used by the shielded pool)"
+        } else {
+            ""
+        };
+        let key = statement.key.map(|key| format!("    key {key}\n"));
+        format!(
+            "{}  {}{role}\n{}",
+            statement.id,
+            sanitize(&statement.kind),
+            key.unwrap_or_default()
+        )
+    });
+    if view.statements.is_empty() {
+        context.console.info("no statement is registered");
+    }
+    Ok(context
+        .console
+        .print(&lines.collect::<Vec<_>>().concat(), &view)?)
 }
 
 #[derive(Serialize)]

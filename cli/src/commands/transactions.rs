@@ -6,11 +6,13 @@ use pyralog_api::{PyralogClient, SubmitResponse, TransactionStatus};
 use pyralog_primitives::action::{Action, VALUE_BYTES_MAX, Value, Writers};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::Outcome;
+use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
 };
 use serde::Serialize;
 
+use super::json_file;
 use crate::account_ref::AccountRef;
 use crate::args::{SendOptions, TxCommand, WaitTransaction};
 use crate::context::Context;
@@ -83,6 +85,17 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             let digest = args.document.digest()?;
             let action = Action::Notarize { digest };
             send(action, None, &args.sending, context)
+        }
+        TxCommand::VerifyProof {
+            statement,
+            file,
+            sending,
+        } => {
+            let action = Action::VerifyProof {
+                statement: StatementId::new(*statement),
+                proof: json_file::read(file, "pyralog-zk export", context.console)?,
+            };
+            send(action, None, sending, context)
         }
         TxCommand::Status(args) => show_status(args.transaction, context),
         TxCommand::Wait(args) => wait_for(args, context),

@@ -84,10 +84,20 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "treasury_too_low" => "propose a smaller amount",
         "upgrade_height_passed" => "`pyralog status` shows the current height",
         "invalid_power" => "pass another --power",
+        "unknown_statement" | "invalid_public_inputs" | "statement_exists" => {
+            "`pyralog query statements` lists the statements"
+        }
+        "invalid_proof" => "compare the network and the key with `pyralog query statements`",
+        "already_verified" => "there is no need to send it again",
+        "too_many_statements" => "use an existing statement",
+        "invalid_verifying_key" | "development_key" => {
+            "use the key of a ceremony: `pyralog-zk ceremony --help`"
+        }
+        "note_spent" | "wrong_statement" | "unknown_root" => "run the command again",
         "too_large" => "store the data elsewhere and notarize its hash",
-        "fee_too_low" => "pass a higher --fee-max, or omit it",
+        "fee_too_low" => "pass a higher --fee-max, or omit it; repeat a shielded command",
         "tip_above_fee" => "raise --fee-max, which includes the tip",
-        "expired" => "pass a longer --valid-for",
+        "expired" => "pass a longer --valid-for; repeat a shielded command",
         "valid_too_long" => "pass a shorter --valid-for",
         "nonce_too_low" | "nonce_ahead" | "nonce_too_high" => {
             "omit --nonce to use the next free one"

@@ -225,7 +225,7 @@ fn new_document_goes_to_stdout_or_a_new_file() {
     let args = ["genesis", "new", "--chain-id", "abc", "net.toml"];
     shell
         .run(&args)
-        .assert_error(1, "net.toml exists; choose another name, or pass --force");
+        .assert_error(1, "net.toml exists; choose another name, or remove it");
     assert_eq!(shell.read("net.toml"), "mine");
     assert_eq!(shell.run(&[&args[..], &["--force"]].concat()).code, 0);
     assert!(shell.read("net.toml").contains("chain_id = \"abc\""));

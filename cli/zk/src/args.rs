@@ -69,6 +69,59 @@ key.
 Examples:
   pyralog-zk setup sealed-bid --key bid.key --verifying-key bid.vk.json")]
     Setup(SetUp),
+    /// Write a proof and its public inputs for `pyralog tx verify-proof`
+    #[command(after_help = "\
+The command does not verify the proof.
+
+Examples:
+  pyralog-zk export bid.proof bid.tx.json --claim bid.claim.json")]
+    Export(ExportProof),
+    /// Prepare a trusted setup ceremony, and import its result
+    #[command(subcommand)]
+    Ceremony(CeremonyCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CeremonyCommand {
+    /// Write the constraints of a circuit for snarkjs
+    #[command(after_help = "\
+Examples:
+  pyralog-zk ceremony r1cs shielded-transfer transfer.r1cs")]
+    R1cs {
+        /// Statement: shielded-transfer or sealed-bid
+        #[arg(value_enum, hide_possible_values = true)]
+        statement: KnownStatement,
+        /// Output file
+        file: PathBuf,
+    },
+    /// Check the final .zkey file of a ceremony, and write its verifying key
+    #[command(after_help = "\
+The command compares the constraints and creates a test proof. Only `snarkjs
+zkey verify` checks the contributions, and that the key belongs to the circuit:
+run it first. The .zkey file itself is the proving key.
+
+Examples:
+  pyralog-zk ceremony import shielded-transfer final.zkey transfer.vk.json")]
+    Import {
+        /// Statement: shielded-transfer or sealed-bid
+        #[arg(value_enum, hide_possible_values = true)]
+        statement: KnownStatement,
+        /// Result of the ceremony
+        zkey: PathBuf,
+        /// Output file of the verifying key
+        verifying_key: PathBuf,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ExportProof {
+    /// Proof file
+    pub(crate) proof: PathBuf,
+    /// Output file
+    pub(crate) file: PathBuf,
+    /// Complete claim (public inputs)
+    #[arg(long, value_name = "FILE")]
+    pub(crate) claim: PathBuf,
 }
 
 #[derive(Debug, clap::Args)]
@@ -82,7 +135,7 @@ pub(crate) struct ProveClaim {
     /// Witness (private inputs), - for standard input; keep it secret
     #[arg(long, value_name = "FILE")]
     pub(crate) witness: PathBuf,
-    /// Proving key, if the statement needs one
+    /// Proving key, if the statement needs one: from `setup`, or the .zkey of a ceremony
     #[arg(long, value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
     /// Output file of the completed claim

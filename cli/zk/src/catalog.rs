@@ -1,18 +1,15 @@
 //! Statements that this program can prove and verify.
 //!
-//! No network has a registry of statements yet. The statement ids here are for
-//! development, and each Groth16 statement uses its unsafe development key.
+//! The statement ids are those of development networks, and each Groth16 statement names its unsafe
+//! development key.
 
 use std::fmt;
 
 use clap::ValueEnum;
-use pyralog_primitives::ByteCount;
 use pyralog_setup::DevCircuit;
-use pyralog_zk::stark::{AIR_PROOF_BYTES_MAX, AirId, OptionsId, PROVEN_BITS_MIN};
-use pyralog_zk::statement::{Registry, Statement, StatementId, System};
+use pyralog_zk::stark::{AirId, OptionsId, PROVEN_BITS_MIN};
+use pyralog_zk::statement::{Statement, StatementId, System};
 use serde::{Deserialize, Serialize};
-
-use pyralog_zk::groth16::PROOF_BYTES;
 
 /// Supported statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
@@ -92,34 +89,19 @@ impl KnownStatement {
         }
     }
 
-    /// Returns the registry entry.
+    /// Returns the statement as development networks register it.
     pub(crate) fn statement(self) -> Statement {
-        let (system, bytes) = match self.proof_system() {
+        let system = match self.proof_system() {
             ProofSystem::Groth16(circuit, inputs) => {
                 let key = circuit.expected_hashes().key;
-                (System::Groth16 { key, inputs }, PROOF_BYTES)
+                System::Groth16 { key, inputs }
             }
             ProofSystem::Stark(air) => {
                 let options = OptionsId::Standard;
-                (System::Stark { air, options }, AIR_PROOF_BYTES_MAX)
+                System::Stark { air, options }
             }
         };
-        Statement {
-            id: self.id(),
-            system,
-            proof_bytes_max: ByteCount::new(bytes as u64),
-            compute_max: system.compute(),
-        }
-    }
-
-    /// Returns a registry with all statements, as a network would have it.
-    pub(crate) fn registry() -> Registry {
-        let mut registry = Registry::default();
-        for known in Self::ALL {
-            let registered = registry.register(known.statement());
-            registered.expect("a test registers each of them");
-        }
-        registry
+        Statement::new(self.id(), system)
     }
 
     /// Returns what a proof of the statement shows.
@@ -199,10 +181,7 @@ mod tests {
 
     #[test]
     fn each_statement_is_found_by_its_id() {
-        let registry = KnownStatement::registry();
-        assert_eq!(registry.iter().count(), KnownStatement::ALL.len());
         for known in KnownStatement::ALL {
-            assert_eq!(registry.get(known.id()), Ok(&known.statement()));
             assert_eq!(KnownStatement::from_id(known.id()), Some(known));
         }
         assert_eq!(KnownStatement::from_id(StatementId::new(0)), None);

@@ -9,9 +9,9 @@ use pyralog_zk::eddsa::{AttestationError, AttestationKeyError};
 use pyralog_zk::groth16::PublicInput;
 use pyralog_zk::quorum::{QuorumError, SetError};
 use pyralog_zk::sealed_bid::BidError;
-use pyralog_zk::stark::append::{self, Append, AppendError, LogHeadError};
-use pyralog_zk::stark::linkage::{self, ChainPointError, LinkError, Linkage};
-use pyralog_zk::stark::{Inclusion, InclusionError, PathError};
+use pyralog_zk::stark::append::{self, AppendError, LogHeadError};
+use pyralog_zk::stark::linkage::{self, ChainPointError, LinkError};
+use pyralog_zk::stark::{InclusionError, PathError, StarkClaim};
 use pyralog_zk::transfer::TransferError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -45,9 +45,7 @@ pub(crate) trait ClaimDocument: Serialize + DeserializeOwned {
 #[derive(Debug, PartialEq)]
 pub(crate) enum VerifierInput {
     Inputs(Vec<PublicInput>),
-    Inclusion(Inclusion),
-    Append(Append),
-    Linkage(Linkage),
+    Stark(Box<StarkClaim>),
 }
 
 /// Error in a claim document.

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use pyralog_setup::KeyFileError;
+use pyralog_setup::{ImportError, KeyFileError};
 
 use crate::catalog::KnownStatement;
 use crate::claim::WitnessError;
@@ -58,6 +58,16 @@ pub(crate) enum ZkError {
         statement: KnownStatement,
         problem: KeyFileError,
     },
+    #[error("cannot import {} as a key of {statement}: {problem}", path.display())]
+    Zkey {
+        path: PathBuf,
+        statement: KnownStatement,
+        problem: ImportError,
+    },
+    #[error("there is no ceremony for {statement}; choose shielded-transfer or sealed-bid")]
+    NoCeremony { statement: KnownStatement },
+    #[error("{file}: no transaction can carry this proof of {bytes} bytes")]
+    ProofLength { file: String, bytes: usize },
     #[error("cannot build the circuit of {statement}; please report this bug")]
     Circuit { statement: KnownStatement },
     #[error("proving failed: {0}")]
@@ -88,6 +98,7 @@ impl CommandError for ZkError {
             | Self::NeedsProvingKey { .. }
             | Self::NeedsVerifyingKey { .. }
             | Self::NeedsNetwork
+            | Self::NoCeremony { .. }
             | Self::NeedsSaveClaim { .. }
             | Self::Document {
                 problem: DocumentError::WrongKind { .. } | DocumentError::WrongStatement { .. },
@@ -99,6 +110,8 @@ impl CommandError for ZkError {
             | Self::Thread(_) => Exit::Io,
             Self::WitnessMismatch { .. }
             | Self::Circuit { .. }
+            | Self::Zkey { .. }
+            | Self::ProofLength { .. }
             | Self::Prove(_)
             | Self::Rejected(_) => Exit::Runtime,
             Self::Interrupted(interruption) => Exit::Interrupted(interruption.signal()),

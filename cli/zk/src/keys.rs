@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 use crate::catalog::KnownStatement;
 use crate::document::{self, DocumentFile, DocumentKind};
 use crate::error::ZkError;
+use crate::task::{Blinding, SnarkTask};
 use pyralog_console::Console;
 use pyralog_console::files;
 
@@ -40,7 +41,20 @@ impl ProvingKeyFile {
     }
 
     /// Parses the key. Takes some seconds for the largest.
-    pub(crate) fn parse(self) -> Result<CircuitKey, ZkError> {
+    pub(crate) fn parse(
+        self,
+        task: &SnarkTask,
+        blinding: &mut Blinding,
+    ) -> Result<CircuitKey, ZkError> {
+        if self.bytes.starts_with(b"zkey") {
+            return task
+                .import_zkey(&self.bytes, blinding)
+                .map_err(|problem| ZkError::Zkey {
+                    path: self.path,
+                    statement: self.statement,
+                    problem,
+                });
+        }
         let key = CircuitKey::from_unsafe_file(&self.bytes, self.circuit);
         key.map_err(|problem| ZkError::KeyFile {
             path: self.path,
@@ -55,8 +69,9 @@ impl ProvingKeyFile {
 #[serde(deny_unknown_fields)]
 struct VerifyingKeyContent {
     /// For the reader of the file only. The verifier identifies the key by its hash.
-    warning: String,
-    /// Key bytes whose hash is in the registry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+    /// Encoded verifying key.
     key: Hex,
 }
 
@@ -80,7 +95,7 @@ impl<'de> Deserialize<'de> for Hex {
 /// Returns the verifying key as a document.
 pub(crate) fn verifying_key_document(statement: KnownStatement, key: &CircuitKey) -> String {
     let content = VerifyingKeyContent {
-        warning: UNSAFE_WARNING.to_owned(),
+        warning: key.is_unsafe().then(|| UNSAFE_WARNING.to_owned()),
         key: Hex(key.verifying_bytes()),
     };
     document::to_json(DocumentKind::VerifyingKey, statement, &content)

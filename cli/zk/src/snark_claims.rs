@@ -1,7 +1,6 @@
 //! Claims and witnesses of the Groth16 statements.
 
-use pyralog_notes::{ENCRYPTED_NOTE_BYTES, EncryptedNote, ShieldedTransfer};
-use pyralog_primitives::{BlockId, GenesisHash, Hash, Height, VotingPower};
+use pyralog_primitives::{BlockId, GenesisHash, Hash, Height, PublicKey, VotingPower};
 use pyralog_zk::baby_jubjub::POINT_BYTES;
 use pyralog_zk::eddsa::{ATTESTATION_BYTES, Attestation, AttestationKey};
 use pyralog_zk::groth16::PublicInput;
@@ -30,9 +29,10 @@ pub(super) struct TransferClaim {
     root: FieldElement,
     nullifiers: [FieldElement; 2],
     commitments: [FieldElement; 2],
-    fee: DecimalU64,
-    valid_until: Height,
-    encrypted: [HexBytes<ENCRYPTED_NOTE_BYTES>; 2],
+    value_in: DecimalU64,
+    value_out: DecimalU64,
+    /// Key that signs the transaction.
+    sender: PublicKey,
 }
 
 #[derive(Deserialize)]
@@ -64,15 +64,14 @@ struct CreatedNote {
 
 impl TransferClaim {
     fn to_transfer(&self) -> Transfer {
-        let shielded = ShieldedTransfer {
+        Transfer {
             root: self.root.0.get(),
             nullifiers: self.nullifiers.map(|number| number.0.get()),
             commitments: self.commitments.map(|number| number.0.get()),
-            fee: Units::new(self.fee.0),
-            valid_until: self.valid_until,
-            encrypted: self.encrypted.map(|note| EncryptedNote::new(note.0)),
-        };
-        shielded.public_inputs(self.network)
+            value_in: Units::new(self.value_in.0),
+            value_out: Units::new(self.value_out.0),
+            external: transfer::external_data_hash(self.network, &self.sender),
+        }
     }
 }
 

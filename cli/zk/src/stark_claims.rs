@@ -4,7 +4,7 @@
 use pyralog_primitives::{Height, LeafIndex, TimestampMs};
 use pyralog_zk::stark::append::{self, Append, LogHead, Record, RecordCount, Sequence, Totals};
 use pyralog_zk::stark::linkage::{self, BoundaryStates, ChainPoint, Header, Linkage};
-use pyralog_zk::stark::{Inclusion, compute_root};
+use pyralog_zk::stark::{Inclusion, StarkClaim, compute_root};
 use serde::{Deserialize, Serialize};
 
 use crate::claim::{
@@ -55,7 +55,9 @@ impl ClaimDocument for InclusionClaim {
 
     fn verifier_input(&self) -> Result<VerifierInput, ClaimError> {
         let root = require_field(self.root, "root")?;
-        Ok(VerifierInput::Inclusion(self.with_root(root)?))
+        Ok(VerifierInput::Stark(Box::new(StarkClaim::Inclusion(
+            self.with_root(root)?,
+        ))))
     }
 }
 
@@ -133,7 +135,8 @@ impl ClaimDocument for AppendClaim {
             require_field(self.batch, "batch")?,
         );
         let (from, to) = (self.from.to_log_head("from")?, to.to_log_head("to")?);
-        Ok(VerifierInput::Append(Append::new(from, to, batch.0)?))
+        let claim = StarkClaim::Append(Append::new(from, to, batch.0)?);
+        Ok(VerifierInput::Stark(Box::new(claim)))
     }
 }
 
@@ -217,8 +220,7 @@ impl ClaimDocument for LinkageClaim {
             first: first.0,
             last: last.0,
         };
-        Ok(VerifierInput::Linkage(Linkage::new(
-            from, to, states, set.0,
-        )?))
+        let claim = StarkClaim::Linkage(Linkage::new(from, to, states, set.0)?);
+        Ok(VerifierInput::Stark(Box::new(claim)))
     }
 }

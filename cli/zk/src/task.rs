@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use pyralog_setup::{CircuitKey, ProveError};
+use pyralog_setup::{CircuitKey, ImportError, ProveError, import_zkey};
 use pyralog_zk::groth16::PROOF_BYTES;
 use pyralog_zk::progress::{ProgressCallback, Step};
 use pyralog_zk::quorum::QuorumCircuit;
@@ -65,6 +65,20 @@ impl Blinding {
 }
 
 impl SnarkTask {
+    /// Imports the key of a ceremony, and tests it with this task.
+    pub(crate) fn import_zkey(
+        &self,
+        zkey: &[u8],
+        blinding: &mut Blinding,
+    ) -> Result<CircuitKey, ImportError> {
+        let Blinding(rng) = blinding;
+        match self {
+            Self::Transfer(circuit) => import_zkey(zkey, *circuit.clone(), rng),
+            Self::SealedBid(circuit) => import_zkey(zkey, *circuit.clone(), rng),
+            Self::Quorum(circuit) => import_zkey(zkey, circuit.clone(), rng),
+        }
+    }
+
     /// Creates the proof, which may take minutes, and verifies it with the key.
     pub(crate) fn prove(
         self,

@@ -114,10 +114,10 @@ fn statement_name(id: StatementId) -> String {
 const fn key_advice(problem: &KeyError) -> &'static str {
     match problem {
         KeyError::Unsafe { .. } => {
-            "This network needs a key from a setup ceremony, and there is none for this statement"
+            "This network needs a key from a setup ceremony; see `pyralog-zk ceremony --help`"
         }
         KeyError::HashMismatch { .. } => {
-            "Pass the verifying key of this statement (`pyralog-zk setup`)"
+            "This command accepts only the development key of the statement; check a proof for the key of a ceremony with `pyralog tx verify-proof --dry-run`"
         }
         _ => "Do not trust the source of the key; `pyralog-zk setup` creates it",
     }

@@ -7,7 +7,7 @@ use ark_bn254::Fr;
 use pyralog_driver::{BlockMessage, CompactBlock};
 use pyralog_fuzz::proofs::{digest, headers, keys, records};
 use pyralog_fuzz::{DECODERS, STATEMENTS, connection, statements, values};
-use pyralog_notes::{EncryptedNote, SHIELDED_TRANSFER_BYTES};
+use pyralog_notes::encrypt_note;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -25,7 +25,7 @@ use pyralog_zk::groth16::PublicInput;
 use pyralog_zk::stark::append::{self, LogHead};
 use pyralog_zk::stark::linkage;
 use pyralog_zk::stark::{Inclusion, TreeDigest, compute_root, prove};
-use pyralog_zk::transfer::{Note, NoteHasher, Units};
+use pyralog_zk::transfer::Units;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 use serde_json::Value;
@@ -103,7 +103,7 @@ fn seeds(decoder: &str) -> Vec<Vec<u8>> {
         }
         "encrypted_note" => vec![encrypted_note()],
         "note_address" => vec![keys().viewing_key().address().encode().to_vec()],
-        "shielded" => vec![vec![0; SHIELDED_TRANSFER_BYTES]],
+        "stark_claim" => vec![[&[0; 72][..], &[16]].concat(), vec![0; 160], vec![0; 192]],
         "zkey" => vec![
             include_bytes!("../../../zk/setup/testdata/cube.zkey").to_vec(),
             include_bytes!("../../../zk/setup/testdata/cube-empty.zkey").to_vec(),
@@ -162,16 +162,14 @@ fn encrypted_note() -> Vec<u8> {
     let keys = keys();
     let address = keys.viewing_key().address();
     let (amount, blinding) = (Units::new(7), Fr::from(8));
-    let commitment = NoteHasher::default().commitment(&Note {
-        owner: address.owner(),
-        amount,
-        blinding,
-    });
     let mut rng = ChaCha8Rng::seed_from_u64(1);
-    let sealed = EncryptedNote::seal(address, amount, blinding, &mut rng);
-    let mut bytes = PublicInput::new(commitment).to_bytes().to_vec();
-    bytes.extend(sealed.expect("the key of the address is good").as_bytes());
-    bytes
+    let output = encrypt_note(address, amount, blinding, &mut rng);
+    let output = output.expect("the key of the address is good");
+    [
+        &output.commitment.as_bytes()[..],
+        output.ciphertext.as_bytes(),
+    ]
+    .concat()
 }
 
 /// Returns a claim and its proof, in the layout that the decoder splits.

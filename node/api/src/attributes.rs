@@ -10,6 +10,7 @@ use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::text::encode_hex;
+use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{Address, Amount, Hash, LeafCount, LeafIndex, ProposalId};
 use serde_json::{Map, Value};
 
@@ -43,6 +44,7 @@ pub fn attribute_text(attribute: &Attribute) -> Option<String> {
         "index" => decode::<LeafIndex>(bytes),
         "count" => decode::<LeafCount>(bytes),
         "proposal" => decode::<ProposalId>(bytes),
+        "statement" => decode::<StatementId>(bytes),
         "option" => borsh::from_slice::<VoteOption>(bytes)
             .ok()
             .map(|option| option.as_str().to_owned()),

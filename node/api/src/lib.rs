@@ -42,7 +42,10 @@ pub use node_views::{
 pub use openrpc::openrpc_document;
 pub use peer_views::{BanView, ForeignPeerView, PeerView, PeersView};
 pub use query_views::{QueryColumn, QueryFormat, QueryResult};
-pub use state_views::{AccountView, EntriesView, EntryView, StateView, state_json};
+pub use state_views::{
+    AccountView, EntriesView, EntryView, ShieldedActionsView, StateView, StatementView,
+    StatementsView, state_json,
+};
 pub use subject::Subject;
 pub use transaction_views::{
     PendingStatus, SimulationResult, SubmitOutcome, SubmitResponse, TransactionStatus, WaitFor,

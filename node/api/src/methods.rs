@@ -8,14 +8,15 @@ use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
-use pyralog_primitives::{Address, DurationMs, Height, Nonce, PublicKey, TransactionId};
+use pyralog_primitives::{Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::{
     AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter, EventItem, GenesisView,
-    Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView, SimulationResult, StateView,
-    Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView, WaitFor,
+    Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView, ShieldedActionsView,
+    SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
+    TransactionStatus, ValidatorsView, WaitFor,
 };
 
 /// RPC methods of a node. [`crate::discover()`] describes each.
@@ -107,6 +108,17 @@ pub trait Pyralog {
     /// Returns the validator set.
     #[method(name = "validators")]
     async fn validators(&self) -> Result<ValidatorsView, ErrorObjectOwned>;
+
+    /// Returns the registered statements.
+    #[method(name = "statements")]
+    async fn statements(&self) -> Result<StatementsView, ErrorObjectOwned>;
+
+    /// Returns up to 256 shielded actions from an index on, for wallets to scan.
+    #[method(name = "shieldedActions")]
+    async fn shielded_actions(
+        &self,
+        start: LeafIndex,
+    ) -> Result<ShieldedActionsView, ErrorObjectOwned>;
 
     /// Returns the genesis document and its hash.
     #[method(name = "genesis")]

@@ -1,12 +1,14 @@
 //! Response types about the state.
 
-use pyralog_chain::{ChainConfig, ValidatorSets, membership};
+use pyralog_chain::shielded::ShieldedPool;
+use pyralog_chain::{ChainConfig, StatementIds, ValidatorSets, membership};
 use pyralog_primitives::action::Key;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{self, StateKey};
 use pyralog_primitives::validator_set_proof::ValidatorSetTransition;
 use pyralog_primitives::write_set::StateValue;
-use pyralog_primitives::{Address, Amount, Height, Nonce};
+use pyralog_primitives::zk::{CompactAction, FieldElement, Relation, StatementId};
+use pyralog_primitives::{Address, Amount, Compute, Hash, Height, LeafCount, Nonce};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -56,6 +58,45 @@ pub struct EntriesView {
     pub height: Height,
 }
 
+/// A registered statement.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatementView {
+    /// Id of the statement.
+    pub id: StatementId,
+    /// Kind of its relation, such as `groth16` or `append_batch`.
+    pub kind: String,
+    /// Hash of the verifying key; `None` for a STARK.
+    pub key: Option<Hash>,
+    /// Maximum cost of verifying a proof.
+    pub compute: Compute,
+}
+
+/// The statement registry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatementsView {
+    /// The statements in the order of their ids.
+    pub statements: Vec<StatementView>,
+    /// Statement of the shielded pool; `None` if the network has no pool.
+    pub shielded: Option<StatementId>,
+    /// Deposit that each shielded action pays.
+    pub shielded_deposit: Amount,
+}
+
+/// A page of shielded actions, and the pool after the last block.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShieldedActionsView {
+    /// The actions in order of execution, each with `height`, `nullifiers` and `outputs`.
+    pub actions: Vec<CompactAction>,
+    /// Number of all actions.
+    pub count: LeafCount,
+    /// Root of the note tree after all actions.
+    pub root: FieldElement,
+    /// Balance of the pool.
+    pub balance: Amount,
+    /// Height of the block after which the pool was read.
+    pub height: Height,
+}
+
 /// Returns a value of the state as JSON; `None` if its key defines no format, or the bytes are invalid.
 pub fn state_json(key: &StateKey, value: &[u8]) -> Option<Value> {
     fn json<T: Canonical + Serialize>(value: &[u8]) -> Option<Value> {
@@ -82,6 +123,13 @@ pub fn state_json(key: &StateKey, value: &[u8]) -> Option<Value> {
         StateKey::Vote { .. } => json::<membership::VoteState>(value),
         StateKey::UnbondingQueue { .. } => json::<membership::QueuePosition>(value),
         StateKey::Tally { .. } => json::<membership::Tally>(value),
+        StateKey::StatementIds => json::<StatementIds>(value),
+        StateKey::Statement { .. } => json::<Relation>(value),
+        StateKey::ShieldedPool => json::<ShieldedPool>(value),
+        StateKey::ShieldedAction { .. } => json::<CompactAction>(value),
+        StateKey::VerifiedClaim { .. } | StateKey::NoteRoot { .. } | StateKey::Nullifier { .. } => {
+            json::<Height>(value)
+        }
         StateKey::Entry { .. } | StateKey::JournalEntry { .. } | StateKey::JournalNode { .. } => {
             None
         }

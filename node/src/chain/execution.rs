@@ -134,6 +134,7 @@ impl Execution {
             height: batch.block.header.height,
             base_fee,
             config: Arc::clone(&rules.config),
+            statements: Arc::clone(&rules.statements),
             included: included_transactions(&batch.block, &batch.receipts),
             touched: touched_accounts(&batch.write_set),
             writes: Arc::clone(&batch.write_set),

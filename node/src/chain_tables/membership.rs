@@ -5,6 +5,7 @@ use pyralog_chain::membership::{
     DelegatorState, Economy, ProposalState, UnbondingTarget, ValidatorState, ValidatorStatus,
     VoteState,
 };
+use pyralog_chain::shielded::ShieldedPool;
 use pyralog_primitives::state::{ChainState, StateKey};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Amount};
@@ -162,6 +163,7 @@ fn supply_rows(state: StateAt<'_>) -> Rows {
     let Some((economy, chain)) = economy.zip(state.read::<ChainState>(&StateKey::Chain)?) else {
         return Ok(Vec::new());
     };
+    let pool = state.read::<ShieldedPool>(&StateKey::ShieldedPool)?;
     let supply = economy.supply(chain.burned);
     let totals = [
         ("supply", supply),
@@ -172,6 +174,7 @@ fn supply_rows(state: StateAt<'_>) -> Rows {
         ),
         ("treasury", economy.treasury),
         ("deposits", economy.deposits),
+        ("shielded", pool.map_or(Amount::ZERO, |pool| pool.balance)),
     ];
     totals
         .into_iter()

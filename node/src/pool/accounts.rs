@@ -4,9 +4,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use pyralog_chain::mempool::Accounts;
+use pyralog_chain::shielded::ShieldedPool;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{AccountState, StateKey};
-use pyralog_primitives::write_set::WriteSet;
+use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Height};
 use pyralog_store::Store;
 
@@ -54,6 +55,14 @@ impl LatestAccounts {
         settling.map(|block| block.transactions).sum()
     }
 
+    fn get(&self, key: &StateKey) -> Result<Option<StateValue>, String> {
+        let mut latest_first = self.uncommitted.iter().rev();
+        match latest_first.find_map(|block| block.writes.get(key)) {
+            Some(value) => Ok(value.cloned()),
+            None => self.store.get(key).map_err(|error| error.to_string()),
+        }
+    }
+
     fn durable_height(&self) -> Height {
         self.store
             .head()
@@ -67,17 +76,24 @@ impl Accounts for LatestAccounts {
 
     fn account(&self, address: &Address) -> Result<AccountState, String> {
         let key = StateKey::Account { address: *address };
-        let mut latest_first = self.uncommitted.iter().rev();
-        let written =
-            latest_first.find_map(|block| block.writes.get(&key).map(Option::<&_>::cloned));
-        let value = match written {
-            Some(value) => value,
-            None => self.store.get(&key).map_err(|error| error.to_string())?,
-        };
-        match value {
+        match self.get(&key)? {
             None => Ok(AccountState::default()),
             Some(value) => AccountState::decode(&value)
                 .map_err(|_| format!("the stored value of account {address} is invalid")),
         }
+    }
+
+    fn contains(&self, key: &StateKey) -> Result<bool, String> {
+        Ok(self.get(key)?.is_some())
+    }
+
+    fn shielded_pool(&self) -> Result<ShieldedPool, String> {
+        let pool = self
+            .get(&StateKey::ShieldedPool)?
+            .map(|value| ShieldedPool::decode(&value));
+        let pool = pool
+            .transpose()
+            .map_err(|_| "the stored shielded pool is invalid")?;
+        Ok(pool.unwrap_or_default())
     }
 }

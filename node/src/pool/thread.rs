@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_chain::ChainConfig;
 use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{
     AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace, Included,
     Limits, LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction,
     Source, Submission, VerifiedBatch,
 };
+use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
 use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::BATCH_COUNT_MAX;
@@ -69,6 +69,7 @@ pub(crate) struct MempoolUpdate {
     /// Base fee of the next block.
     pub(crate) base_fee: Amount,
     pub(crate) config: Arc<ChainConfig>,
+    pub(crate) statements: Arc<StatementRegistry>,
     pub(crate) included: Vec<Included>,
     pub(crate) touched: Vec<Address>,
     pub(crate) writes: Arc<WriteSet>,
@@ -106,7 +107,8 @@ pub(crate) fn start(
     let (verified_in, verified) = mpsc::channel(1);
     let (news_in, news) = mpsc::channel(GOSSIP_QUEUE_CAPACITY);
     let pending = Arc::new(PendingFlag::default());
-    let mut pool = Mempool::new(rules, limits, head.height, head.chain.base_fee)?;
+    let mut pool = Mempool::new(rules, limits, head.height, head.chain.base_fee)?
+        .with_statements(Arc::clone(&head.rules.statements));
     pool.set_config(&head.rules.config);
     let thread = PoolThread {
         admission: AdmissionQueue::new(rules),
@@ -324,7 +326,7 @@ impl PoolThread {
             } => {
                 let _ = reply.send(self.find_all(&transactions));
             }
-            ChainRequest::Update(block) => self.update(block)?,
+            ChainRequest::Update(block) => self.update(&block)?,
             ChainRequest::NoneFits => {
                 self.none_fits = true;
                 self.update_pending();
@@ -356,13 +358,13 @@ impl PoolThread {
         })
     }
 
-    fn update(&mut self, block: MempoolUpdate) -> Result<(), Halt> {
+    fn update(&mut self, block: &MempoolUpdate) -> Result<(), Halt> {
         let height = block.height;
         self.admission.set_parameters(block.config.parameters);
         self.pool.set_config(&block.config);
         self.whole_block = whole_block(&block.config.parameters);
         self.accounts
-            .add(height, block.included.len(), block.writes);
+            .add(height, block.included.len(), Arc::clone(&block.writes));
         let tip = NewTip {
             height,
             base_fee: block.base_fee,
@@ -372,6 +374,10 @@ impl PoolThread {
         let now = Clock::now();
         let left = self.pool.on_block(now, &tip, &self.accounts);
         self.count_departures(&left.map_err(Halt::Read)?);
+        let evicted = self
+            .pool
+            .on_shielded_changes(now, &block.writes, &block.statements);
+        self.count_departures(&evicted);
         self.update_pending();
         Ok(())
     }
@@ -385,7 +391,7 @@ impl PoolThread {
                 reply,
             } => {
                 let call = self.waiters.add_submission(transactions.len(), room, reply);
-                self.submit(source, transactions, call);
+                self.submit(source, transactions, call)?;
             }
             ClientRequest::Status { id, reply } => {
                 let _ = reply.send(self.pool.status(&id));
@@ -404,13 +410,23 @@ impl PoolThread {
         Ok(())
     }
 
-    fn submit(&mut self, source: Source, transactions: Vec<Transaction>, call: u64) {
+    fn submit(
+        &mut self,
+        source: Source,
+        transactions: Vec<Transaction>,
+        call: u64,
+    ) -> Result<(), Halt> {
         let now = Clock::now();
         for (index, transaction) in transactions.into_iter().enumerate() {
             // The mempool identifies transactions by body, submitters by signed
             // transaction.
             let signed_id = transaction.signed_id();
-            let answer = match self.admission.submit(now, source, transaction, &self.pool) {
+            let precheck = self.pool.precheck(&transaction, &self.accounts);
+            let submission = match precheck.map_err(Halt::Read)? {
+                Some(rejection) => Submission::Rejected(rejection),
+                None => self.admission.submit(now, source, transaction, &self.pool),
+            };
+            let answer = match submission {
                 Submission::Queued { .. } | Submission::AlreadyQueued { .. } => {
                     self.waiters.add_waiter(signed_id, source, (call, index));
                     continue;
@@ -424,6 +440,7 @@ impl PoolThread {
             };
             self.waiters.set_result(call, index, answer);
         }
+        Ok(())
     }
 }
 

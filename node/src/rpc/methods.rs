@@ -8,15 +8,16 @@ use jsonrpsee::types::ErrorObjectOwned;
 use jsonrpsee::{Extensions, PendingSubscriptionSink};
 use pyralog_api::{
     AccountView, BlockView, Cursor, EntriesView, EventFilter, GenesisView, Hex, NodeStatus,
-    PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError, SimulationResult,
-    StateView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView, WaitFor,
+    PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError, ShieldedActionsView,
+    SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
+    TransactionStatus, ValidatorsView, WaitFor,
 };
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
-use pyralog_primitives::{Address, DurationMs, Height, Nonce, PublicKey, TransactionId};
+use pyralog_primitives::{Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
@@ -120,6 +121,16 @@ impl PyralogServer for RpcHandler {
         limit: Option<u32>,
     ) -> RpcResult<EntriesView> {
         self.read_blocking(move |context| reads::entries(context, &namespace, start, limit))
+            .await
+    }
+
+    async fn statements(&self) -> RpcResult<StatementsView> {
+        self.read_blocking(|context| Ok(reads::statements(context)))
+            .await
+    }
+
+    async fn shielded_actions(&self, start: LeafIndex) -> RpcResult<ShieldedActionsView> {
+        self.read_blocking(move |context| reads::shielded_actions(context, start))
             .await
     }
 

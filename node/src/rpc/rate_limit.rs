@@ -18,7 +18,7 @@ use super::addresses::client_prefix;
 const DEFAULT_PRICE: u32 = 1;
 
 /// Cost of other requests, relative to the cheapest read.
-pub(crate) const PRICES: [(&str, u32); 11] = [
+pub(crate) const PRICES: [(&str, u32); 13] = [
     ("pyralog_submitTransaction", 2),
     ("pyralog_submitTransactions", 64),
     ("pyralog_simulateTransaction", 5),
@@ -27,6 +27,8 @@ pub(crate) const PRICES: [(&str, u32); 11] = [
     ("pyralog_receipts", 20),
     ("pyralog_entries", 20),
     ("pyralog_prove", 10),
+    ("pyralog_statements", 5),
+    ("pyralog_shieldedActions", 20),
     ("pyralog_executeSql", 50),
     ("pyralog_subscribeEvents", 20),
     ("pyralog_subscribeBlocks", 20),

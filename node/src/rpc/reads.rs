@@ -2,10 +2,12 @@
 
 use pyralog_api::{
     AccountView, BlockView, EntriesView, EntryView, Limits, NodeStatus, ReceiptView, RpcError,
-    RpcErrorKind, SimulationResult, StateView, Subject, ValidatorView, ValidatorsView, state_json,
+    RpcErrorKind, ShieldedActionsView, SimulationResult, StateView, StatementView, StatementsView,
+    Subject, ValidatorView, ValidatorsView, state_json,
 };
 use pyralog_chain::Simulator;
 use pyralog_chain::membership::ValidatorState;
+use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::chain_proof::ChainProof;
@@ -15,7 +17,7 @@ use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::StateValue;
-use pyralog_primitives::{Address, Height, TransactionId};
+use pyralog_primitives::{Address, Height, LeafIndex, TransactionId};
 use pyralog_replica::ViewReader;
 use pyralog_store::ViewError;
 use serde_json::{Value, json};
@@ -32,6 +34,8 @@ use super::wait::{WAIT_MAX, failure_code};
 
 /// Maximum number of entries per response.
 const ENTRIES_COUNT_MAX: u32 = 100;
+/// Maximum number of shielded actions per response; each takes about 750 bytes.
+const SHIELDED_ACTION_COUNT_MAX: usize = 256;
 
 pub(super) async fn node_status(context: &RpcContext) -> NodeStatus {
     // Read the pool first: a transaction that has left it is then in a block up to the
@@ -173,6 +177,47 @@ pub(super) fn entries(
     Ok(EntriesView {
         entries,
         next: next.map(|entry| entry.key),
+        height: view.head().height,
+    })
+}
+
+pub(super) fn statements(context: &RpcContext) -> StatementsView {
+    let rules = &context.head().rules;
+    let registry = &rules.statements;
+    let statements = registry.iter().map(|registered| StatementView {
+        id: registered.statement.id,
+        kind: registered.relation.kind().to_owned(),
+        key: registered.key_hash(),
+        compute: registered.statement.compute(),
+    });
+    StatementsView {
+        statements: statements.collect(),
+        shielded: registry.shielded_statement(),
+        shielded_deposit: rules.config.shielded_deposit(),
+    }
+}
+
+pub(super) fn shielded_actions(
+    context: &RpcContext,
+    start: LeafIndex,
+) -> Result<ShieldedActionsView, RpcError> {
+    let view = view(context)?;
+    let invalid = |error| internal_error("reading the shielded pool", &error);
+    let pool = match view.get(&StateKey::ShieldedPool).map_err(read_error)? {
+        Some(value) => ShieldedPool::decode(&value).map_err(invalid)?,
+        None => ShieldedPool::default(),
+    };
+    let indexes = (start.get()..pool.action_count.get()).map(LeafIndex::new);
+    let actions = indexes.take(SHIELDED_ACTION_COUNT_MAX).map(|index| {
+        let value = view.get(&StateKey::ShieldedAction { index });
+        let value = value.map_err(read_error)?;
+        Canonical::decode(value.as_deref().unwrap_or_default()).map_err(invalid)
+    });
+    Ok(ShieldedActionsView {
+        actions: actions.collect::<Result<_, _>>()?,
+        count: pool.action_count,
+        root: pool.root,
+        balance: pool.balance,
         height: view.head().height,
     })
 }

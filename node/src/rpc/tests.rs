@@ -161,6 +161,7 @@ async fn transaction_of_an_uncommitted_block_is_pending() {
         height,
     };
     let block = MempoolUpdate {
+        statements: Arc::default(),
         config: Arc::clone(&context.head().rules.config),
         height,
         base_fee: context.head().chain.base_fee,

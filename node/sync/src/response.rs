@@ -250,7 +250,7 @@ fn verify_signatures(genesis: GenesisHash, certified: Vec<CertifiedBlock>) -> Ve
         let block = Arc::from(one.block);
         VerifiedBlock {
             body: if is_good {
-                FullBlock::verified(block)
+                FullBlock::with_verified_signatures(block)
             } else {
                 FullBlock::unverified(block)
             },

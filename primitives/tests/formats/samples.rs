@@ -20,6 +20,10 @@ use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::validator_set_proof::{ValidatorSetProof, ValidatorSetTransition};
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::vote::{Evidence, SignedProposal, Vote, VoteKind, VotedValue};
+use pyralog_primitives::zk::{
+    FieldElement, Groth16Proof, NoteCiphertext, ProofWithInputs, Relation, ShieldedAction,
+    ShieldedKind, ShieldedOutput, StatementId,
+};
 use pyralog_primitives::{
     Amount, BlockCount, BlockId, Compute, Domain, FailureCode, GenesisHash, Height, LeafCount,
     LeafIndex, Nonce, ParameterValue, ParametersHash, ProposalId, Round, SecretKey, SignBytes,
@@ -177,6 +181,68 @@ pub(crate) fn membership_body() -> TransactionBody {
         .chain([report]);
     TransactionBody {
         actions: List::new(actions.collect()).unwrap(),
+        work: None,
+        ..body()
+    }
+}
+
+/// Returns a body with every action that concerns proofs. It shows the format, and is not valid.
+pub(crate) fn zk_body() -> TransactionBody {
+    let (statement, amount) = (StatementId::new(7), Amount::new(8));
+    let (element, proof) = (
+        |byte| FieldElement::new([byte; 32]),
+        Groth16Proof::new([6; 128]),
+    );
+    let to = key(2).public_key().address();
+    let kinds = [
+        ShieldedKind::Shield { amount },
+        ShieldedKind::Transfer,
+        ShieldedKind::Unshield { to, amount },
+    ];
+    let shielded = kinds.map(|kind| {
+        Action::Shielded(Box::new(ShieldedAction {
+            statement,
+            kind,
+            deposit: Amount::new(9),
+            root: element(1),
+            nullifiers: [2, 3].map(element),
+            outputs: [4, 5].map(|byte| ShieldedOutput {
+                commitment: element(byte),
+                ciphertext: NoteCiphertext::new([byte; 88]),
+            }),
+            proof,
+        }))
+    });
+    let proofs = [
+        ProofWithInputs::Groth16 {
+            inputs: List::new(vec![element(1)]).unwrap(),
+            proof: Box::new(proof),
+        },
+        ProofWithInputs::Stark {
+            inputs: Bytes::new(vec![1, 2]).unwrap(),
+            proof: Bytes::new(vec![3]).unwrap(),
+        },
+    ];
+    let key = || Bytes::new(vec![9]).unwrap();
+    let relations = [
+        Relation::ShieldedTransfer { key: key() },
+        Relation::Groth16 { key: key() },
+        Relation::MerkleInclusion,
+        Relation::AppendBatch,
+        Relation::HeaderLinkage,
+    ];
+    let proposals = relations.map(|relation| {
+        Action::Governance(GovernanceAction::SubmitProposal {
+            title: "title".parse().unwrap(),
+            content: Box::new(ProposalContent::RegisterStatement {
+                statement,
+                relation,
+            }),
+        })
+    });
+    let verifications = proofs.map(|proof| Action::VerifyProof { statement, proof });
+    TransactionBody {
+        actions: List::new([&shielded[..], &verifications, &proposals].concat()).unwrap(),
         work: None,
         ..body()
     }
@@ -480,6 +546,18 @@ pub(crate) fn state_keys() -> Vec<(&'static str, StateKey)> {
             "state_key_missed_blocks",
             StateKey::MissedBlocks { validator: address },
         ),
+        (
+            "state_key_verified_claim",
+            StateKey::VerifiedClaim {
+                digest: Domain::Claim.hash(b"a claim"),
+            },
+        ),
+        (
+            "state_key_nullifier",
+            StateKey::Nullifier {
+                nullifier: FieldElement::new([2; 32]),
+            },
+        ),
     ]
 }
 
@@ -603,6 +681,11 @@ macro_rules! for_each_sample {
             "transaction_body_of_membership",
             TransactionBody,
             samples::membership_body()
+        );
+        $visit!(
+            "transaction_body_of_zk",
+            TransactionBody,
+            samples::zk_body()
         );
         $visit!(
             "validator_set_proof",

@@ -488,7 +488,7 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
     assert_eq!(query("SELECT count(*) FROM chain.delegations"), "6");
     let unaccounted = "SELECT (SELECT sum(balance) FROM chain.accounts) \
         + (SELECT sum(stake + unpaid_rewards) FROM chain.registered_validators) \
-        + (SELECT sum(amount) FROM chain.supply WHERE name IN ('treasury', 'deposits')) \
+        + (SELECT sum(amount) FROM chain.supply WHERE name IN ('treasury', 'deposits', 'shielded')) \
         - (SELECT amount FROM chain.supply WHERE name = 'supply')";
     assert_eq!(query(unaccounted), "0");
 

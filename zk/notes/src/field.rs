@@ -1,7 +1,7 @@
 //! Canonical little-endian encoding of field elements.
 
 use ark_bn254::Fr;
-use ark_ff::{BigInteger, PrimeField};
+use ark_ff::PrimeField;
 use pyralog_zk::groth16::PublicInput;
 use rand_core::CryptoRng;
 
@@ -13,8 +13,7 @@ pub(crate) fn decode_field_element(bytes: &[u8; FIELD_ELEMENT_BYTES]) -> Option<
 }
 
 pub(crate) fn encode_field_element(number: Fr) -> [u8; FIELD_ELEMENT_BYTES] {
-    let bytes = number.into_bigint().to_bytes_le();
-    bytes.try_into().expect("this field has four limbs")
+    PublicInput::new(number).to_bytes()
 }
 
 /// Draws a field element. The distribution is uniform up to a bias of 2⁻²⁵⁶.

@@ -3,60 +3,42 @@
 
 use std::fmt::Write;
 
-use pyralog_primitives::text::{decode_hex, encode_hex};
-use pyralog_zk::transfer::{NoteHasher, Units};
+use pyralog_primitives::SecretKey;
+use pyralog_zk::groth16::encode_field;
 
-use super::samples::{World, network, order, wallet};
+use super::samples::{Wallets, to_action};
 use super::*;
-use crate::field::encode_field_element;
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.txt");
 
-/// Returns a transfer of 3 from the first wallet to the second, with all its random
-/// values.
+/// Returns keys, and a transfer of 3 from the first wallet to the second with all its random values.
 fn golden() -> String {
-    let mut world = World::new(1);
-    let (mut alice, bob) = (wallet(1), wallet(2));
-    world.fund(&mut alice, 10);
-    let shielded = world.spend(&mut alice, &order(&bob, 3, 1)).shielded;
-    let mut text = String::new();
-    for (name, bytes) in [
-        (
-            "address",
-            bob.keys().viewing_key().address().encode().to_vec(),
-        ),
-        ("shielded", shielded.encode().to_vec()),
-        (
-            "external",
-            encode_field_element(shielded.public_inputs(network(1)).external).to_vec(),
-        ),
-    ] {
-        writeln!(text, "{name} {}", encode_hex(&bytes)).unwrap();
+    let mut wallets = Wallets::new(2);
+    wallets.shield(0, 10);
+    let transfer = wallets.build(0, &wallets.payment(1, 3, 1)).unwrap();
+    let (action, key) = (to_action(&transfer), wallets.all[1].keys().viewing_key());
+    let account = Keys::new(&WalletSeed::from_account_key(&SecretKey::from_seed(
+        &[1; 32],
+    )));
+    let mut text = format!(
+        "address {}\nviewing_key {}\n",
+        key.address(),
+        *key.to_text()
+    );
+    writeln!(text, "account_address {}", account.viewing_key().address()).unwrap();
+    writeln!(text, "root {}", action.root).unwrap();
+    writeln!(text, "external {}", encode_field(transfer.public.external)).unwrap();
+    for (nullifier, output) in action.nullifiers.iter().zip(action.outputs) {
+        writeln!(text, "nullifier {nullifier}").unwrap();
+        writeln!(text, "output {} {}", output.commitment, output.ciphertext).unwrap();
     }
     text
 }
 
 #[test]
-fn encodings_match_golden_file_and_old_notes_decrypt() {
+fn encodings_match_golden_file() {
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
         std::fs::write(PATH, golden()).unwrap();
     }
-    let stored = std::fs::read_to_string(PATH).unwrap();
-    assert_eq!(golden(), stored);
-    let line = stored
-        .lines()
-        .find_map(|line| line.strip_prefix("shielded "));
-    let bytes = decode_hex(line.unwrap()).unwrap();
-    let shielded = ShieldedTransfer::decode(&bytes.try_into().unwrap()).unwrap();
-    let bob = wallet(2);
-    let made = shielded.commitments.into_iter().zip(shielded.encrypted);
-    let amounts: Vec<Units> = made
-        .filter_map(|(commitment, sealed)| sealed.open(bob.keys().viewing_key(), commitment))
-        .inspect(|note| assert_eq!(note.owner, bob.keys().viewing_key().address().owner()))
-        .map(|note| note.amount)
-        .collect();
-    assert_eq!(amounts, [Units::new(3)]);
-    // The owner in an address is the hash of the spending key.
-    let hashed = NoteHasher::default().owner(bob.keys().spending_key());
-    assert_eq!(hashed, bob.keys().viewing_key().address().owner());
+    assert_eq!(golden(), std::fs::read_to_string(PATH).unwrap());
 }

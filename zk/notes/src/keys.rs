@@ -1,13 +1,16 @@
 //! Wallet keys: the spending key, the viewing key and the address.
 
 use std::fmt;
+use std::str::FromStr;
 
 use ark_bn254::Fr;
 use ark_ff::PrimeField;
-use pyralog_primitives::{Domain, Hash};
+use bech32::primitives::decode::CheckedHrpstring;
+use bech32::{Bech32m, Hrp};
+use pyralog_primitives::{Domain, Hash, SecretKey};
 use pyralog_zk::transfer::NoteHasher;
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
-use zeroize::{Zeroize, ZeroizeOnDrop};
+use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 use crate::field::{FIELD_ELEMENT_BYTES, decode_field_element, encode_field_element};
 
@@ -23,28 +26,34 @@ impl WalletSeed {
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
+
+    /// Derives the seed from the key of an account, so one recovery phrase restores both. Nobody can
+    /// link the shielded address to the account without the key.
+    pub fn from_account_key(key: &SecretKey) -> Self {
+        Self(*Domain::WalletSeed.hash(&*key.to_seed()).as_bytes())
+    }
 }
 
 /// All keys of a wallet. `Debug` output contains no secrets.
 #[derive(ZeroizeOnDrop)]
 pub struct Keys {
     spending_key: Fr,
-    viewing_key: ViewingKey,
+    viewing_key: IncomingViewingKey,
 }
 
 /// Viewing key: reveals incoming notes and their amounts. `Debug` output does not contain
 /// it.
 #[derive(Clone, ZeroizeOnDrop)]
-pub struct ViewingKey {
+pub struct IncomingViewingKey {
     secret: [u8; 32],
     #[zeroize(skip)]
-    address: NoteAddress,
+    address: ShieldedAddress,
 }
 
 /// Address that can receive notes. Observers cannot link two payments to the same
 /// address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoteAddress {
+pub struct ShieldedAddress {
     owner: Fr,
     key: [u8; 32],
 }
@@ -58,7 +67,15 @@ pub enum AddressError {
     /// The key has small order, so anybody could decrypt notes sent to it.
     #[error("the public key of the address has small order")]
     WeakKey,
+    /// The text is mistyped, or is not a shielded address.
+    #[error("not a shielded address (pyrz1…), or a character is wrong, missing or extra")]
+    Malformed,
 }
+
+/// Error for a text that is not a viewing key. It does not contain the text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("not a viewing key (pyrview1…), or a character is wrong, missing or extra")]
+pub struct ViewingKeyError;
 
 impl Keys {
     /// Derives the keys from a seed.
@@ -70,18 +87,18 @@ impl Keys {
                 .as_flattened(),
         );
         let secret = *derive_secret(seed, 2).as_bytes();
-        let address = NoteAddress {
+        let address = ShieldedAddress {
             owner: NoteHasher::default().owner(spending),
             key: x25519(secret, X25519_BASEPOINT_BYTES),
         };
         Self {
             spending_key: spending,
-            viewing_key: ViewingKey { secret, address },
+            viewing_key: IncomingViewingKey { secret, address },
         }
     }
 
     /// Returns the viewing key.
-    pub const fn viewing_key(&self) -> &ViewingKey {
+    pub const fn viewing_key(&self) -> &IncomingViewingKey {
         &self.viewing_key
     }
 
@@ -90,10 +107,19 @@ impl Keys {
     }
 }
 
-impl ViewingKey {
+impl IncomingViewingKey {
+    const PREFIX: &str = "pyrview";
+
     /// Returns the address that receives notes for this key.
-    pub const fn address(&self) -> &NoteAddress {
+    pub const fn address(&self) -> &ShieldedAddress {
         &self.address
+    }
+
+    /// Returns the key as bech32m text: the owner, then the decryption key.
+    pub fn to_text(&self) -> Zeroizing<String> {
+        let mut bytes = Zeroizing::new(self.address.encode());
+        bytes[FIELD_ELEMENT_BYTES..].copy_from_slice(&self.secret);
+        Zeroizing::new(encode_text(Self::PREFIX, &bytes))
     }
 
     pub(crate) fn shared_secret(&self, public: [u8; 32]) -> Option<[u8; 32]> {
@@ -101,7 +127,10 @@ impl ViewingKey {
     }
 }
 
-impl NoteAddress {
+impl ShieldedAddress {
+    /// Human-readable part of the bech32m text, before the separator `1`.
+    pub const PREFIX: &str = "pyrz";
+
     /// Decodes an address.
     pub fn decode(bytes: &[u8; ADDRESS_BYTES]) -> Result<Self, AddressError> {
         let (owner, key) = bytes.split_first_chunk().expect("it is longer");
@@ -130,6 +159,50 @@ impl NoteAddress {
     }
 }
 
+impl fmt::Display for ShieldedAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&encode_text(Self::PREFIX, &self.encode()))
+    }
+}
+
+impl FromStr for ShieldedAddress {
+    type Err = AddressError;
+
+    fn from_str(text: &str) -> Result<Self, AddressError> {
+        Self::decode(&*decode_text(Self::PREFIX, text).ok_or(AddressError::Malformed)?)
+    }
+}
+
+impl FromStr for IncomingViewingKey {
+    type Err = ViewingKeyError;
+
+    fn from_str(text: &str) -> Result<Self, ViewingKeyError> {
+        let bytes = decode_text(Self::PREFIX, text).ok_or(ViewingKeyError)?;
+        let (owner, secret) = bytes
+            .split_first_chunk()
+            .expect("64 bytes contain a field element");
+        let secret = secret.try_into().expect("32 bytes are left");
+        let address = ShieldedAddress {
+            owner: decode_field_element(owner).ok_or(ViewingKeyError)?,
+            key: x25519(secret, X25519_BASEPOINT_BYTES),
+        };
+        Ok(Self { secret, address })
+    }
+}
+
+fn encode_text(prefix: &str, bytes: &[u8; ADDRESS_BYTES]) -> String {
+    let text = bech32::encode::<Bech32m>(Hrp::parse_unchecked(prefix), bytes);
+    text.expect("bech32m can hold 1,023 characters")
+}
+
+fn decode_text(prefix: &str, text: &str) -> Option<Zeroizing<[u8; ADDRESS_BYTES]>> {
+    let parsed = CheckedHrpstring::new::<Bech32m>(text).ok()?;
+    let bytes = Zeroizing::new(parsed.byte_iter().collect::<Vec<u8>>());
+    let bytes = Zeroizing::new(bytes.as_slice().try_into().ok()?);
+    // Rejects other prefixes, upper case and non-zero padding.
+    (*Zeroizing::new(encode_text(prefix, &bytes)) == text).then_some(bytes)
+}
+
 /// Computes the X25519 shared secret. Returns `None` if the public key has small order,
 /// because anybody could then compute the secret.
 pub(crate) fn shared_secret(secret: [u8; 32], public: [u8; 32]) -> Option<[u8; 32]> {
@@ -148,9 +221,9 @@ impl fmt::Debug for Keys {
     }
 }
 
-impl fmt::Debug for ViewingKey {
+impl fmt::Debug for IncomingViewingKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ViewingKey").finish_non_exhaustive()
+        f.debug_struct("IncomingViewingKey").finish_non_exhaustive()
     }
 }
 
@@ -167,17 +240,34 @@ mod tests {
         let address = *keys(1).viewing_key().address();
         assert_eq!(*keys(1).viewing_key().address(), address);
         assert_ne!(*keys(2).viewing_key().address(), address);
-        assert_eq!(NoteAddress::decode(&address.encode()), Ok(address));
+        assert_eq!(ShieldedAddress::decode(&address.encode()), Ok(address));
+    }
+
+    #[test]
+    fn address_and_viewing_key_round_trip_as_text_and_are_not_interchangeable() {
+        let keys = keys(1);
+        let (key, address) = (keys.viewing_key(), *keys.viewing_key().address());
+        assert_eq!(address.to_string().parse(), Ok(address));
+        let parsed: IncomingViewingKey = key.to_text().parse().unwrap();
+        assert_eq!((parsed.secret, parsed.address), (key.secret, address));
+        assert!(address.to_string().parse::<IncomingViewingKey>().is_err());
+        let (text, upper) = (address.to_string(), address.to_string().to_uppercase());
+        for other in [&*key.to_text(), &upper, &text[..text.len() - 1]] {
+            assert_eq!(
+                other.parse::<ShieldedAddress>(),
+                Err(AddressError::Malformed)
+            );
+        }
     }
 
     #[test]
     fn address_with_small_order_key_is_rejected() {
         let mut bytes = keys(1).viewing_key().address().encode();
         bytes[FIELD_ELEMENT_BYTES..].fill(0);
-        let refused = NoteAddress::decode(&bytes);
+        let refused = ShieldedAddress::decode(&bytes);
         assert_eq!(refused, Err(AddressError::WeakKey));
         bytes.fill(255);
-        let refused = NoteAddress::decode(&bytes);
+        let refused = ShieldedAddress::decode(&bytes);
         assert_eq!(refused, Err(AddressError::NotCanonical));
     }
 
@@ -185,7 +275,10 @@ mod tests {
     fn debug_output_hides_keys() {
         let keys = keys(1);
         assert_eq!(format!("{keys:?}"), "Keys { .. }");
-        assert_eq!(format!("{:?}", keys.viewing_key()), "ViewingKey { .. }");
+        assert_eq!(
+            format!("{:?}", keys.viewing_key()),
+            "IncomingViewingKey { .. }"
+        );
     }
 
     #[test]

@@ -1,79 +1,134 @@
 //! Wallet: finds its own notes and spends them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ark_bn254::Fr;
 use ark_ff::AdditiveGroup;
-use pyralog_primitives::Height;
-use pyralog_zk::transfer::{Note, NoteHasher, NoteSpend, TREE_DEPTH, TransferSecret, Units};
+use pyralog_primitives::zk::{
+    CompactAction, FieldElement, Groth16Proof, ShieldedAction, ShieldedKind, ShieldedOutput,
+    StatementId,
+};
+use pyralog_primitives::{Amount, GenesisHash, PublicKey};
+use pyralog_zk::groth16::{NotCanonical, decode_field, encode_field};
+use pyralog_zk::transfer::{
+    NOTE_COUNT_MAX, Note, NoteHasher, NoteSpend, TREE_DEPTH, Transfer, TransferCircuit,
+    TransferSecret, Units, external_data_hash,
+};
 use rand_core::CryptoRng;
 
-use crate::encrypted::{EncryptError, EncryptedNote};
+use crate::encrypted::{EncryptError, decrypt_note, encrypt_note};
 use crate::field::random_field_element;
-use crate::keys::{Keys, NoteAddress, WalletSeed};
-use crate::pool::Pool;
-use crate::shielded::ShieldedTransfer;
-use crate::tree::NotePosition;
+use crate::keys::{Keys, ShieldedAddress, WalletSeed};
+use crate::tree::{MerklePath, NoteTree};
 
 /// Unspent note of the wallet.
+#[derive(Clone, Copy)]
 struct UnspentNote {
     note: Note,
-    position: NotePosition,
-    nullifier: Fr,
+    position: u64,
 }
 
-/// Keys of a wallet with its unspent notes. The wallet also stores the nullifier of each
-/// note it ever found, at most one per note in the tree.
+/// Keys of a wallet with its unspent notes.
 pub struct Wallet {
     keys: Keys,
     hashes: NoteHasher,
-    /// Unspent notes in the order in which the wallet found them.
-    unspent_notes: Vec<UnspentNote>,
+    tree: NoteTree,
+    /// Unspent notes by nullifier.
+    unspent_notes: BTreeMap<FieldElement, UnspentNote>,
     /// Nullifiers of all notes ever found.
-    known_nullifiers: BTreeSet<Fr>,
+    known_nullifiers: BTreeSet<FieldElement>,
 }
 
-/// Payment request of the wallet owner.
+/// Parameters of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SpendOrder {
-    /// Receiver.
-    pub to: NoteAddress,
-    /// Amount to pay.
-    pub amount: Units,
-    /// Fee paid to the network.
-    pub fee: Units,
-    /// Last height at which the transfer is valid.
-    pub valid_until: Height,
+pub struct Payment {
+    /// Network of the transaction.
+    pub network: GenesisHash,
+    /// Key that signs the transaction.
+    pub sender: PublicKey,
+    /// Tokens that enter or leave the pool.
+    pub kind: ShieldedKind,
+    /// `fee_max` of the transaction. The spent notes pay it, except when shielding.
+    pub fee: Amount,
+    /// Deposit for the new state, paid like the fee.
+    pub deposit: Amount,
+    /// Address that receives a new note.
+    pub to: ShieldedAddress,
+    /// Amount of that note. The rest returns to the wallet as change.
+    pub amount: Amount,
+}
+
+/// Transfer with its witness, ready for the prover.
+#[derive(Clone, Debug)]
+pub struct UnprovedTransfer {
+    /// Public inputs.
+    pub public: Transfer,
+    /// Witness.
+    pub secret: TransferSecret,
+    kind: ShieldedKind,
+    deposit: Amount,
+    outputs: [ShieldedOutput; 2],
+}
+
+impl UnprovedTransfer {
+    /// Returns the circuit to prove.
+    pub fn circuit(&self) -> TransferCircuit {
+        TransferCircuit::new(&self.public, &self.secret)
+    }
+
+    /// Returns the action with a proof of the circuit.
+    pub fn to_action(&self, statement: StatementId, proof: Groth16Proof) -> ShieldedAction {
+        ShieldedAction {
+            statement,
+            kind: self.kind,
+            deposit: self.deposit,
+            root: encode_field(self.public.root),
+            nullifiers: self.public.nullifiers.map(encode_field),
+            outputs: self.outputs,
+            proof,
+        }
+    }
+}
+
+/// Error for a malformed action from the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScanError {
+    /// A commitment is not a field element.
+    #[error(transparent)]
+    NotCanonical(#[from] NotCanonical),
+    /// There are more notes than the tree can hold.
+    #[error("the note tree is full")]
+    TreeFull,
 }
 
 /// Reason why a wallet cannot create a transfer. The wallet owner must act.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpendError {
-    /// Amount plus fee overflows.
-    #[error("amount plus fee exceeds 64 bits")]
+    /// An amount does not fit a note.
+    #[error("amount too large: a shielded transaction moves at most {} tokens", Units::new(u64::MAX).to_amount())]
     AmountOverflow,
-    /// The balance is too low. The wallet must receive more first.
-    #[error("insufficient balance: amount plus fee is {}, the wallet has {}", needed.get(), found)]
+    /// The balance is too low.
+    #[error(
+        "insufficient shielded balance: the wallet has {found} tokens, amount and fee are {needed}"
+    )]
     InsufficientBalance {
         /// Amount plus fee.
-        needed: Units,
+        needed: Amount,
         /// Balance of the wallet.
-        found: u128,
+        found: Amount,
     },
-    /// The balance is spread over too many notes: a transfer spends only two. The owner
-    /// must first merge notes by a payment to themselves.
-    #[error("a transfer spends at most two notes: the two largest have {found}, {} are needed; merge notes first", needed.get())]
+    /// The balance is spread over too many notes.
+    #[error(
+        "a transaction spends at most two notes: the two largest have {found} tokens, amount and \
+         fee are {needed}; merge them first, by a transfer of {mergeable} tokens to your own address"
+    )]
     FragmentedBalance {
         /// Amount plus fee.
-        needed: Units,
+        needed: Amount,
         /// Sum of the two largest notes.
-        found: u128,
-    },
-    /// The wallet scanned another pool.
-    #[error("the pool has no note at position {}, where the wallet found one: it is another pool", position.get())]
-    WrongPool {
-        /// Expected position of the note.
-        position: NotePosition,
+        found: Amount,
+        /// That sum minus the fee.
+        mergeable: Amount,
     },
     /// The address of the receiver is invalid.
     #[error(transparent)]
@@ -81,12 +136,13 @@ pub enum SpendError {
 }
 
 impl Wallet {
-    /// Creates a wallet without notes.
+    /// Creates a wallet that has scanned nothing.
     pub fn new(seed: &WalletSeed) -> Self {
         Self {
             keys: Keys::new(seed),
             hashes: NoteHasher::default(),
-            unspent_notes: Vec::new(),
+            tree: NoteTree::default(),
+            unspent_notes: BTreeMap::new(),
             known_nullifiers: BTreeSet::new(),
         }
     }
@@ -97,141 +153,145 @@ impl Wallet {
     }
 
     /// Returns the total balance; spending it may take several transfers.
-    ///
-    /// Bare integer: the sum of amounts may exceed an amount.
-    pub fn balance(&self) -> u128 {
-        let amounts = self
-            .unspent_notes
-            .iter()
-            .map(|owned| u128::from(owned.note.amount.get()));
-        amounts.sum()
+    pub fn balance(&self) -> Amount {
+        Amount::new(sum(self.unspent_notes.values()))
     }
 
-    /// Scans an accepted transfer: removes the notes that it spends and adds new notes of
-    /// this wallet.
-    pub fn scan(&mut self, shielded: &ShieldedTransfer, positions: [NotePosition; 2]) {
-        self.unspent_notes
-            .retain(|owned| !shielded.nullifiers.contains(&owned.nullifier));
-        let made = shielded.commitments.iter().zip(&shielded.encrypted);
-        for ((commitment, encrypted), position) in made.zip(positions) {
-            self.scan_note(*commitment, encrypted, position);
+    /// Returns the number of unspent notes.
+    pub fn note_count(&self) -> usize {
+        self.unspent_notes.len()
+    }
+
+    /// Computes the root of the note tree after the scanned actions.
+    pub fn root(&mut self) -> FieldElement {
+        encode_field(self.tree.root())
+    }
+
+    /// Scans the next action of the chain: removes the notes that it spends, and adds the new notes
+    /// of this wallet. The wallet must scan all actions, in order.
+    pub fn scan(&mut self, action: &CompactAction) -> Result<(), ScanError> {
+        if self.tree.count() >= NOTE_COUNT_MAX {
+            return Err(ScanError::TreeFull);
         }
-    }
-
-    /// Scans one note and adds it if this wallet owns it and its amount is not zero.
-    pub fn scan_note(&mut self, commitment: Fr, encrypted: &EncryptedNote, position: NotePosition) {
-        let Some(note) = encrypted.open(self.keys.viewing_key(), commitment) else {
-            return;
-        };
-        let nullifier = self.hashes.nullifier(self.keys.spending_key(), commitment);
-        // A sender may create the same note twice, even after the first is spent; only
-        // one of them can be spent.
-        if note.amount.get() > 0 && self.known_nullifiers.insert(nullifier) {
-            self.unspent_notes.push(UnspentNote {
-                note,
-                position,
-                nullifier,
+        let [first, second] = action.outputs.map(|output| decode_field(output.commitment));
+        let commitments = [first?, second?];
+        for nullifier in &action.nullifiers {
+            self.unspent_notes.remove(nullifier);
+        }
+        for (output, commitment) in action.outputs.iter().zip(commitments) {
+            let note = decrypt_note(self.keys.viewing_key(), output);
+            let found = note.filter(|note| note.amount.get() > 0).and_then(|note| {
+                let nullifier = self.hashes.nullifier(self.keys.spending_key(), commitment);
+                let nullifier = encode_field(nullifier);
+                // A sender may create the same note twice, even after the first is spent; only
+                // one of them can be spent.
+                let is_new = self.known_nullifiers.insert(nullifier);
+                is_new.then_some((nullifier, note))
             });
+            let position = self.tree.append(commitment, found.is_some());
+            if let Some((nullifier, note)) = found {
+                let unspent = UnspentNote { note, position };
+                self.unspent_notes.insert(nullifier, unspent);
+            }
         }
+        Ok(())
     }
 
-    /// Builds a transfer over the latest root of the pool. The spent notes stay in the
-    /// wallet until it scans the accepted transfer.
-    pub fn spend(
+    /// Builds a transfer over the latest scanned root. The spent notes stay in the wallet until it
+    /// scans the action.
+    pub fn build_transfer(
         &mut self,
-        order: &SpendOrder,
-        pool: &Pool,
+        payment: &Payment,
         rng: &mut impl CryptoRng,
-    ) -> Result<(ShieldedTransfer, TransferSecret), SpendError> {
-        let needed = order.amount.get().checked_add(order.fee.get());
-        let needed = Units::new(needed.ok_or(SpendError::AmountOverflow)?);
-        let (spent, change) = self.select_notes(needed, pool, rng)?;
-        let (made, encrypted) = self.create_notes(order, change, rng)?;
-        let spending = self.keys.spending_key();
-        let shielded = ShieldedTransfer {
-            root: pool.tree().root(),
-            nullifiers: spent.each_ref().map(|spent| self.nullifier(spent)),
-            commitments: made.map(|made| self.hashes.commitment(&made)),
-            fee: order.fee,
-            valid_until: order.valid_until,
-            encrypted,
+    ) -> Result<UnprovedTransfer, SpendError> {
+        let units = |amount: Option<Amount>| {
+            let units = amount.and_then(Units::from_amount);
+            units.ok_or(SpendError::AmountOverflow)
         };
-        let secret = TransferSecret {
-            spending_key: spending,
-            spent,
-            created: made,
+        let costs = units(payment.fee.checked_add(payment.deposit))?.to_amount();
+        let (value_in, value_out) = match payment.kind {
+            ShieldedKind::Shield { amount } => (amount, Some(Amount::ZERO)),
+            ShieldedKind::Transfer => (Amount::ZERO, Some(costs)),
+            ShieldedKind::Unshield { amount, .. } => (Amount::ZERO, amount.checked_add(costs)),
         };
-        Ok((shielded, secret))
-    }
+        let (value_in, value_out) = (units(Some(value_in))?, units(value_out)?);
+        let amount = units(Some(payment.amount))?;
+        let total_out = u128::from(amount.get()) + u128::from(value_out.get());
+        let needed = total_out.saturating_sub(value_in.get().into());
+        let selected = self.select_notes(needed, costs)?;
+        let change = sum(&selected) + u128::from(value_in.get()) - total_out;
+        let change = units(Some(Amount::new(change)))?;
 
-    /// Selects two notes that cover the needed amount and returns them with the change.
-    /// If one note is enough, the other is a zero-value dummy that is not in the tree.
-    fn select_notes(
-        &self,
-        needed: Units,
-        pool: &Pool,
-        rng: &mut impl CryptoRng,
-    ) -> Result<([NoteSpend; 2], Units), SpendError> {
-        let mut largest: Vec<&UnspentNote> = self.unspent_notes.iter().collect();
-        largest.sort_by_key(|owned| std::cmp::Reverse(owned.note.amount));
-        let enough = |notes: &[&UnspentNote]| sum(notes) >= u128::from(needed.get());
-        let found = self.balance();
-        if found < u128::from(needed.get()) {
-            return Err(SpendError::InsufficientBalance { needed, found });
-        }
-        largest.truncate(if enough(&largest[..largest.len().min(1)]) {
-            1
-        } else {
-            2
+        let mut selected = selected.into_iter();
+        let spent = [(); 2].map(|()| match selected.next() {
+            Some(owned) => self.spend_note(owned),
+            None => dummy_note(random_field_element(rng)),
         });
-        if !enough(&largest) {
-            let found = sum(&largest);
-            return Err(SpendError::FragmentedBalance { needed, found });
-        }
-        let left = u64::try_from(sum(&largest) - u128::from(needed.get()))
-            .expect("less is left than the smaller of two notes holds");
-        let notes = largest.iter().map(|owned| {
-            let position = owned.position;
-            let way = pool.tree().merkle_path(position);
-            let (sides, siblings) = way.ok_or(SpendError::WrongPool { position })?;
-            Ok(NoteSpend {
-                amount: owned.note.amount,
-                blinding: owned.note.blinding,
-                sides,
-                siblings,
-            })
-        });
-        let mut spent: Vec<NoteSpend> = notes.collect::<Result<_, SpendError>>()?;
-        spent.resize_with(2, || dummy_note(random_field_element(rng)));
-        let spent = spent.try_into().expect("there are two");
-        Ok((spent, Units::new(left)))
-    }
-
-    /// Creates the note for the receiver and the change note, in random order.
-    fn create_notes(
-        &self,
-        order: &SpendOrder,
-        change: Units,
-        rng: &mut impl CryptoRng,
-    ) -> Result<([Note; 2], [EncryptedNote; 2]), SpendError> {
         let own = *self.keys.viewing_key().address();
-        let mut wanted = [(order.to, order.amount), (own, change)];
+        let mut recipients = [(payment.to, amount), (own, change)];
         if rng.next_u32() & 1 == 1 {
-            wanted.reverse();
+            recipients.reverse();
         }
-        let made = wanted.map(|(to, amount)| Note {
+        let created = recipients.map(|(to, amount)| Note {
             owner: to.owner(),
             amount,
             blinding: random_field_element(rng),
         });
-        let mut seal = |index: usize| {
+        let [first, second] = [0, 1].map(|index| {
             let Note {
                 amount, blinding, ..
-            } = made[index];
-            EncryptedNote::seal(&wanted[index].0, amount, blinding, rng)
-        };
-        let encrypted = [seal(0)?, seal(1)?];
-        Ok((made, encrypted))
+            } = created[index];
+            encrypt_note(&recipients[index].0, amount, blinding, rng)
+        });
+        Ok(UnprovedTransfer {
+            public: Transfer {
+                root: self.tree.root(),
+                nullifiers: spent.each_ref().map(|spent| self.nullifier(spent)),
+                commitments: created.map(|note| self.hashes.commitment(&note)),
+                value_in,
+                value_out,
+                external: external_data_hash(payment.network, &payment.sender),
+            },
+            secret: TransferSecret {
+                spending_key: self.keys.spending_key(),
+                spent,
+                created,
+            },
+            kind: payment.kind,
+            deposit: payment.deposit,
+            outputs: [first?, second?],
+        })
+    }
+
+    /// Selects the fewest notes that cover an amount, the largest first.
+    fn select_notes(&self, needed: u128, fee: Amount) -> Result<Vec<UnspentNote>, SpendError> {
+        let mut largest: Vec<UnspentNote> = self.unspent_notes.values().copied().collect();
+        largest.sort_by_key(|owned| std::cmp::Reverse(owned.note.amount));
+        largest.truncate(2);
+        if let Some(count) = (0..=largest.len()).find(|count| sum(&largest[..*count]) >= needed) {
+            largest.truncate(count);
+            return Ok(largest);
+        }
+        let (needed, found) = (Amount::new(needed), self.balance());
+        if found < needed {
+            return Err(SpendError::InsufficientBalance { needed, found });
+        }
+        let found = Amount::new(sum(&largest));
+        Err(SpendError::FragmentedBalance {
+            needed,
+            found,
+            mergeable: found.checked_sub(fee).unwrap_or_default(),
+        })
+    }
+
+    fn spend_note(&mut self, owned: UnspentNote) -> NoteSpend {
+        let MerklePath { sides, siblings } = self.tree.path(owned.position);
+        NoteSpend {
+            amount: owned.note.amount,
+            blinding: owned.note.blinding,
+            sides,
+            siblings,
+        }
     }
 
     fn nullifier(&mut self, spent: &NoteSpend) -> Fr {
@@ -244,11 +304,9 @@ impl Wallet {
     }
 }
 
-fn sum(notes: &[&UnspentNote]) -> u128 {
-    let amounts = notes
-        .iter()
-        .map(|owned| u128::from(owned.note.amount.get()));
-    amounts.sum()
+fn sum<'a>(notes: impl IntoIterator<Item = &'a UnspentNote>) -> u128 {
+    let amounts = notes.into_iter().map(|owned| owned.note.amount.get());
+    amounts.map(u128::from).sum()
 }
 
 /// Returns a zero-value dummy note; its nullifier is indistinguishable from others.

@@ -1,192 +1,153 @@
 use std::collections::BTreeSet;
 
-use pyralog_zk::transfer::{Note, NoteHasher, Units};
+use pyralog_primitives::Amount;
+use pyralog_primitives::zk::{ShieldedAction, ShieldedKind};
+use pyralog_zk::transfer::{Note, Units};
 
-use super::samples::{World, network, order, wallet};
+use super::samples::{Wallets, to_action};
 use super::*;
-use crate::field::encode_field_element;
 
 #[test]
-fn wallet_ignores_notes_of_others() {
-    let mut world = World::new(2);
-    let (mut alice, bob, mut carol) = (wallet(1), wallet(2), wallet(3));
-    world.fund(&mut alice, 50);
-    let proved = world.spend(&mut alice, &order(&bob, 20, 0));
-    let positions = world.accept(&proved).unwrap();
-    carol.scan(&proved.shielded, positions);
-    assert_eq!(carol.balance(), 0);
+fn each_wallet_finds_only_its_own_notes() {
+    let mut wallets = Wallets::new(3);
+    wallets.shield(0, 50);
+    let transfer = wallets.build(0, &wallets.payment(1, 20, 1)).unwrap();
+    wallets.scan(&transfer);
+    assert_eq!(wallets.balances(), [29, 20, 0]);
+    let mut payment = wallets.payment(1, 0, 2);
+    payment.kind = ShieldedKind::Unshield {
+        to: payment.sender.address(),
+        amount: Amount::new(15),
+    };
+    let transfer = wallets.build(1, &payment).unwrap();
+    assert_eq!(transfer.public.value_out, Units::new(17));
+    wallets.scan(&transfer);
+    assert_eq!(wallets.balances(), [29, 3, 0]);
 }
 
 #[test]
-fn viewing_key_sees_incoming_notes_but_cannot_spend() {
-    let mut world = World::new(3);
-    let (mut alice, bob) = (wallet(1), wallet(2));
-    world.fund(&mut alice, 50);
-    let proved = world.spend(&mut alice, &order(&bob, 20, 0));
-    let viewing = bob.keys().viewing_key().clone();
-    let made = proved.shielded.commitments.into_iter();
-    let seen: Vec<Note> = made
-        .zip(proved.shielded.encrypted)
-        .filter_map(|(commitment, encrypted)| encrypted.open(&viewing, commitment))
-        .collect();
-    assert_eq!(seen.len(), 1);
-    assert_eq!(seen[0].amount, Units::new(20));
+fn viewing_key_sees_incoming_notes() {
+    let mut wallets = Wallets::new(2);
+    wallets.shield(0, 50);
+    let transfer = wallets.build(0, &wallets.payment(1, 20, 0)).unwrap();
+    let key: IncomingViewingKey = wallets.all[1]
+        .keys()
+        .viewing_key()
+        .to_text()
+        .parse()
+        .unwrap();
+    let outputs = to_action(&transfer).outputs;
+    let seen = outputs
+        .iter()
+        .filter_map(|output| decrypt_note(&key, output));
+    assert_eq!(
+        seen.map(|note| note.amount).collect::<Vec<_>>(),
+        [Units::new(20)]
+    );
 }
 
 #[test]
 fn wallet_spends_at_most_its_balance_from_at_most_two_notes() {
-    let mut world = World::new(4);
-    let (mut alice, bob) = (wallet(1), wallet(2));
+    let mut wallets = Wallets::new(2);
     for amount in [10, 20, 30] {
-        world.fund(&mut alice, amount);
+        wallets.shield(0, amount);
     }
-    let mut refused = |amount, fee| {
-        let order = order(&bob, amount, fee);
-        let spent = alice.spend(&order, &world.pool, &mut world.rng);
-        spent.map(drop).unwrap_err()
+    let mut payment = wallets.payment(1, 0, 1);
+    let mut error = |amount| {
+        payment.amount = Amount::new(amount);
+        wallets.build(0, &payment).unwrap_err()
     };
-    assert_eq!(refused(u64::MAX, 1), SpendError::AmountOverflow);
-    let (needed, found) = (Units::new(61), 60);
+    assert_eq!(error(1 << 64), SpendError::AmountOverflow);
+    let [needed, found] = [61, 60].map(Amount::new);
+    assert_eq!(error(60), SpendError::InsufficientBalance { needed, found });
+    let [needed, found, mergeable] = [51, 50, 49].map(Amount::new);
     assert_eq!(
-        refused(60, 1),
-        SpendError::InsufficientBalance { needed, found }
+        error(50),
+        SpendError::FragmentedBalance {
+            needed,
+            found,
+            mergeable
+        }
     );
-    let (needed, found) = (Units::new(51), 50);
-    assert_eq!(
-        refused(50, 1),
-        SpendError::FragmentedBalance { needed, found }
-    );
-    let two = world.spend(&mut alice, &order(&bob, 49, 1));
-    assert!(world.accept(&two).is_ok());
-}
-
-#[test]
-fn wallet_does_not_spend_in_an_unscanned_pool() {
-    let mut world = World::new(5);
-    let mut alice = wallet(1);
-    world.fund(&mut alice, 10);
-    let order = order(&wallet(2), 1, 0);
-    let empty = Pool::new(network(1));
-    let refused = alice.spend(&order, &empty, &mut world.rng);
-    let position = NotePosition::new(0);
-    assert_eq!(refused.map(drop), Err(SpendError::WrongPool { position }));
+    // The remedy of the last error.
+    let merge = wallets.build(0, &wallets.payment(0, 49, 1)).unwrap();
+    wallets.scan(&merge);
+    assert!(wallets.build(0, &wallets.payment(1, 50, 1)).is_ok());
 }
 
 #[test]
 fn duplicated_note_counts_once() {
-    let mut world = World::new(6);
-    let mut alice = wallet(1);
-    let to = *alice.keys().viewing_key().address();
-    let (amount, blinding) = (Units::new(5), 9.into());
-    let sealed = EncryptedNote::seal(&to, amount, blinding, &mut world.rng).unwrap();
-    let commitment = NoteHasher::default().commitment(&Note {
-        owner: to.owner(),
-        amount,
-        blinding,
-    });
-    let send = |world: &mut World, alice: &mut Wallet| {
-        let position = world.pool.deposit(commitment).unwrap();
-        alice.scan_note(commitment, &sealed, position);
-    };
-    send(&mut world, &mut alice);
-    send(&mut world, &mut alice);
-    assert_eq!(alice.balance(), 5);
+    let mut wallets = Wallets::new(2);
+    let shield = wallets.shield(0, 5);
+    wallets.scan(&shield);
+    assert_eq!(wallets.balances(), [5, 0]);
     // The same holds after it is spent: the duplicate cannot be spent.
-    let spent = world.spend(&mut alice, &order(&wallet(2), 5, 0));
-    let positions = world.accept(&spent).unwrap();
-    alice.scan(&spent.shielded, positions);
-    send(&mut world, &mut alice);
-    assert_eq!(alice.balance(), 0);
-}
-
-#[test]
-fn transfer_encoding_round_trips() {
-    let mut world = World::new(7);
-    let mut alice = wallet(1);
-    world.fund(&mut alice, 10);
-    let shielded = world.spend(&mut alice, &order(&wallet(2), 1, 0)).shielded;
-    let bytes = shielded.encode();
-    assert_eq!(ShieldedTransfer::decode(&bytes), Ok(shielded));
-    for index in 0..5 {
-        let mut changed = bytes;
-        changed[32 * index..32 * (index + 1)].fill(255);
-        let refused = ShieldedTransfer::decode(&changed);
-        assert_eq!(refused, Err(ShieldedTransferError::NotCanonical { index }));
-    }
-}
-
-/// Returns transfers of two kinds from one pool, each between its own wallets: two large
-/// notes in full to another wallet, and a small part of a small note to its sender.
-fn generate_transfers(count: u8) -> [Vec<ShieldedTransfer>; 2] {
-    let mut world = World::new(8);
-    let mut pairs: Vec<[Wallet; 2]> = (0..count)
-        .map(|pair| [2 * pair, 2 * pair + 1].map(wallet))
-        .collect();
-    for [rich, poor] in &mut pairs {
-        world.fund(rich, u64::MAX);
-        world.fund(poor, 3);
-        world.fund(rich, 1 << 40);
-    }
-    let stranger = wallet(255);
-    let mut published = [vec![], vec![]];
-    for [rich, poor] in &mut pairs {
-        let all = order(&stranger, u64::MAX - 1, 1);
-        published[0].push(world.spend(rich, &all));
-        let little = order(poor, 1, 1);
-        published[1].push(world.spend(poor, &little));
-    }
-    for proved in published.iter().flatten() {
-        assert!(world.accept(proved).is_ok());
-    }
-    published.map(|proved| proved.iter().map(|proved| proved.shielded).collect())
+    let transfer = wallets.build(0, &wallets.payment(1, 5, 0)).unwrap();
+    wallets.scan(&transfer);
+    wallets.scan(&shield);
+    assert_eq!(wallets.balances(), [0, 5]);
 }
 
 #[test]
 fn transfers_are_indistinguishable_by_amount_sender_and_receiver() {
-    let published = generate_transfers(24);
-    let first = published[0][0];
-    let mut seen = BTreeSet::new();
-    for shielded in published.iter().flatten() {
-        // The public values are the same in all transfers.
-        assert_eq!(shielded.root, first.root);
-        assert_eq!(shielded.fee, first.fee);
-        assert_eq!(shielded.valid_until, first.valid_until);
-        // No random, hashed or encrypted value appears twice, neither in one transfer nor
-        // in two.
-        let numbers = shielded.nullifiers.iter().chain(&shielded.commitments);
-        let numbers = numbers.map(|number| encode_field_element(*number).to_vec());
-        let sealed = shielded.encrypted.iter().map(EncryptedNote::as_bytes);
-        let sealed = sealed.flat_map(|bytes| [bytes[..32].to_vec(), bytes[32..].to_vec()]);
-        for part in numbers.chain(sealed) {
-            assert!(seen.insert(part));
+    let mut wallets = Wallets::new(3);
+    for (to, amount) in [(0, u64::MAX), (1, 3), (0, 1 << 40)] {
+        wallets.shield(to, amount);
+    }
+    // Two large notes to another wallet, and a small part of a small note to its sender.
+    let payments = [
+        (0, wallets.payment(2, u64::MAX, 1)),
+        (1, wallets.payment(1, 1, 1)),
+    ];
+    let published = payments.map(|(from, payment)| {
+        let transfers = (0..24).map(|_| to_action(&wallets.build(from, &payment).unwrap()));
+        transfers.collect::<Vec<ShieldedAction>>()
+    });
+    let (first, mut seen) = (published[0][0], BTreeSet::new());
+    for action in published.iter().flatten() {
+        assert_eq!((action.root, action.kind), (first.root, first.kind));
+        // No commitment, ephemeral key or ciphertext appears twice, although the payments repeat.
+        for output in &action.outputs {
+            let (key, ciphertext) = output.ciphertext.as_bytes().split_at(32);
+            for part in [output.commitment.as_bytes(), key, ciphertext] {
+                assert!(seen.insert(part));
+            }
         }
     }
-    // No byte is constant in all transfers of one kind and has other values in the other
-    // kind.
-    let constant = |transfers: &Vec<ShieldedTransfer>| {
-        let bytes: Vec<_> = transfers.iter().map(ShieldedTransfer::encode).collect();
-        let is_constant = |index: &usize| bytes.iter().all(|one| one[*index] == bytes[0][*index]);
-        (0..SHIELDED_TRANSFER_BYTES)
-            .filter(is_constant)
-            .collect::<Vec<_>>()
-    };
-    let [large, small] = published.each_ref().map(constant);
-    assert_eq!(large, small);
-    // Root, fee and expiry.
-    assert_eq!(large.len(), 32 + 8 + 8);
+    // No byte of the outputs is constant in the transfers of one kind.
+    for actions in &published {
+        let bytes = |action: &ShieldedAction| {
+            let parts = action.outputs.iter().map(|output| {
+                [
+                    &output.commitment.as_bytes()[..],
+                    output.ciphertext.as_bytes(),
+                ]
+                .concat()
+            });
+            parts.flatten().collect::<Vec<u8>>()
+        };
+        let bytes: Vec<_> = actions.iter().map(bytes).collect();
+        let is_constant = |index: usize| bytes.iter().all(|one| one[index] == bytes[0][index]);
+        assert!(!(0..bytes[0].len()).any(is_constant));
+    }
+    // The nullifier of a dummy note is new each time, like that of any other note.
+    let dummies: BTreeSet<_> = published[1]
+        .iter()
+        .map(|action| action.nullifiers[1])
+        .collect();
+    assert_eq!(dummies.len(), 24);
 }
 
 #[test]
 fn change_appears_at_either_position() {
-    let mut world = World::new(9);
-    let mut alice = wallet(1);
-    world.fund(&mut alice, 10);
-    let order = order(&wallet(2), 3, 0);
+    let mut wallets = Wallets::new(2);
+    wallets.shield(0, 10);
+    let payment = wallets.payment(1, 3, 0);
     let positions: BTreeSet<usize> = (0..32)
         .map(|_| {
-            let made = world.spend(&mut alice, &order).secret.created;
+            let created = wallets.build(0, &payment).unwrap().secret.created;
             let is_change = |note: &Note| note.amount == Units::new(7);
-            made.iter().position(is_change).unwrap()
+            created.iter().position(is_change).unwrap()
         })
         .collect();
     assert_eq!(positions.len(), 2);

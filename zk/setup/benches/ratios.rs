@@ -17,15 +17,16 @@ use ark_std::rand::rngs::StdRng;
 use pyralog_measure::{
     Comparison, Limit, compare, compare_once_to_limit, compare_smaller_reference, compare_to_limit,
 };
-use pyralog_notes::{EncryptedNote, Pool, SpendOrder, Wallet, WalletSeed};
-use pyralog_primitives::{GenesisHash, Hash, Height, VotingPower};
+use pyralog_notes::{Payment, Wallet, WalletSeed};
+use pyralog_primitives::zk::{CompactAction, Groth16Proof, ShieldedKind, StatementId};
+use pyralog_primitives::{Amount, GenesisHash, Hash, Height, PublicKey, VotingPower};
 use pyralog_setup::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_zk::eddsa::AttestationSecret;
 use pyralog_zk::groth16::{BATCH_COUNT_MAX, Claim, KeyHash, Proof, VerifyingKey};
 use pyralog_zk::quorum::{
     AttestationSet, Member, Quorum, QuorumCircuit, SlotCount, attestation_message,
 };
-use pyralog_zk::transfer::{Note, NoteHasher, Transfer, TransferCircuit, Units};
+use pyralog_zk::transfer::{Transfer, TransferCircuit};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
@@ -37,29 +38,37 @@ fn rng() -> ChaCha8Rng {
 
 /// Returns a payment from one wallet to another.
 fn transfer() -> (Transfer, TransferCircuit) {
-    let network = GenesisHash::new(Hash::new([1; 32]));
-    let mut pool = Pool::new(network);
     let [mut alice, bob] = [1, 2].map(|seed| Wallet::new(&WalletSeed::new([seed; 32])));
-    let address = *alice.keys().viewing_key().address();
-    let note = Note {
-        owner: address.owner(),
-        amount: Units::new(1_000),
-        blinding: Fr::from(4),
+    let amount = Amount::new(1_000);
+    let shield = Payment {
+        network: GenesisHash::new(Hash::new([1; 32])),
+        sender: PublicKey::new([2; 32]),
+        kind: ShieldedKind::Shield { amount },
+        fee: Amount::ZERO,
+        deposit: Amount::ZERO,
+        to: *alice.keys().viewing_key().address(),
+        amount,
     };
-    let sealed = EncryptedNote::seal(&address, note.amount, note.blinding, &mut rng());
-    let commitment = NoteHasher::default().commitment(&note);
-    let index = pool.deposit(commitment).expect("the pool is empty");
-    alice.scan_note(commitment, &sealed.expect("the address is good"), index);
-    let order = SpendOrder {
+    let shielded = alice
+        .build_transfer(&shield, &mut rng())
+        .expect("no note is needed");
+    let action = shielded.to_action(StatementId::new(1), Groth16Proof::new([0; 128]));
+    let scanned = alice.scan(&CompactAction {
+        height: Height::FIRST,
+        nullifiers: action.nullifiers,
+        outputs: action.outputs,
+    });
+    scanned.expect("the action is valid");
+    let payment = Payment {
+        kind: ShieldedKind::Transfer,
+        fee: Amount::new(10),
         to: *bob.keys().viewing_key().address(),
-        amount: Units::new(300),
-        fee: Units::new(10),
-        valid_until: Height::new(9),
+        amount: Amount::new(300),
+        ..shield
     };
-    let spent = alice.spend(&order, &pool, &mut rng());
-    let (shielded, secret) = spent.expect("there is a note of enough");
-    let public = shielded.public_inputs(network);
-    (public, TransferCircuit::new(&public, &secret))
+    let transfer = alice.build_transfer(&payment, &mut rng());
+    let transfer = transfer.expect("the note covers it");
+    (transfer.public, transfer.circuit())
 }
 
 /// Lower bound of the proving cost: only the multi-scalar multiplications and FFTs.

@@ -111,14 +111,25 @@ impl CircuitKey {
             generate_lc_assignments: false,
         };
         let system = synthesize(circuit, mode).map_err(ProveError::Synthesis)?;
-        self.check_shape(&system)?;
+        let blinding = [random_field_element(rng), random_field_element(rng)];
+        self.prove_system(&system, blinding, watch)
+    }
+
+    /// Proves a synthesized circuit. Not generic, so that the arithmetic is compiled once, here.
+    fn prove_system(
+        &self,
+        system: &ConstraintSystemRef<Fr>,
+        blinding: [Fr; 2],
+        watch: &ProgressCallback<'_>,
+    ) -> Result<[u8; PROOF_BYTES], ProveError> {
+        self.check_shape(system)?;
         report_step(watch, Step::WitnessGenerated)?;
-        let (inputs, wires) = collect_assignment(&system).map_err(ProveError::Synthesis)?;
+        let (inputs, wires) = collect_assignment(system).map_err(ProveError::Synthesis)?;
         if !self.is_satisfied(&wires) {
             return Err(ProveError::Unsatisfied);
         }
         report_step(watch, Step::Checked)?;
-        let proof = self.create_proof(inputs, &wires, rng);
+        let proof = self.create_proof(inputs, &wires, blinding);
         let (proof, inputs) = (proof.map_err(ProveError::Synthesis)?, &wires[1..inputs]);
         report_step(watch, Step::Proved)?;
         let prepared = prepare_verifying_key(&self.key.vk);
@@ -159,7 +170,7 @@ impl CircuitKey {
         &self,
         inputs: usize,
         wires: &[Fr],
-        rng: &mut impl CryptoRng,
+        [r, s]: [Fr; 2],
     ) -> Result<ark_groth16::Proof<Bn254>, SynthesisError> {
         let create = match self.origin {
             Origin::Unsafe => Groth16::<Bn254>::create_proof_with_reduction_and_matrices,
@@ -167,7 +178,6 @@ impl CircuitKey {
                 Groth16::<Bn254, CircomReduction>::create_proof_with_reduction_and_matrices
             }
         };
-        let (r, s) = (random_field_element(rng), random_field_element(rng));
         let constraints = self.constraint_count();
         create(&self.key, r, s, &self.matrices, inputs, constraints, wires)
     }

@@ -1,14 +1,9 @@
 use std::sync::LazyLock;
 
-use ark_bn254::{Bn254, Fr};
-use ark_ec::CurveGroup;
-use ark_ff::Field;
-use ark_serialize::{CanonicalDeserialize, CanonicalSerialize};
-use pyralog_notes::{EncryptedNote, Pool, PoolError, SpendOrder, Wallet, WalletSeed};
-use pyralog_primitives::{GenesisHash, Hash, Height};
+use ark_bn254::Fr;
 use pyralog_zk::groth16::{Groth16Error, KeyError, Proof, PublicInput, UNSAFE_KEYS, VerifyingKey};
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
-use pyralog_zk::transfer::{Note, NoteHasher, Transfer, TransferCircuit, Units};
+use pyralog_zk::transfer::{TransferCircuit, Units};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
@@ -86,7 +81,6 @@ fn unsafe_keys_are_reproducible_and_known_to_the_verifier() {
             assert_eq!(refused, KeyError::Unsafe { key: key.hash() });
         }
     }
-    shielded_transfer_is_proved_and_accepted(&made[1].1);
 }
 
 #[test]
@@ -130,76 +124,4 @@ fn extra_constraint_changes_the_circuit_hash() {
     changed.rows[0][0][0].1 += Fr::from(1);
     assert_ne!(changed.hash(), constraints.hash());
     assert_eq!(constraints.public_count(), 4);
-}
-
-/// Checks that the pool accepts a payment with its proof, and that the proof is invalid
-/// on another network.
-fn shielded_transfer_is_proved_and_accepted(key: &CircuitKey) {
-    let verifying_key = verifying_key(key, "dev-1").unwrap();
-    let [own, foreign] = [1, 2].map(|byte| GenesisHash::new(Hash::new([byte; 32])));
-    let mut pools = [own, foreign].map(Pool::new);
-    let [mut alice, bob] = [1, 2].map(|seed| Wallet::new(&WalletSeed::new([seed; 32])));
-    for pool in &mut pools {
-        fund(&mut alice, pool);
-    }
-    let [pool, foreign] = &mut pools;
-    let order = SpendOrder {
-        to: *bob.keys().viewing_key().address(),
-        amount: Units::new(300),
-        fee: Units::new(10),
-        valid_until: Height::new(9),
-    };
-    let (shielded, secret) = alice.spend(&order, pool, &mut rng()).unwrap();
-    let circuit = TransferCircuit::new(&shielded.public_inputs(own), &secret);
-    let bytes = key.prove(circuit, &mut rng()).unwrap();
-    let proof = Proof::decode(&bytes).unwrap();
-    let proves = |public: &Transfer| verifying_key.verify(&proof, &public.inputs()).is_ok();
-    let now = Height::new(1);
-    assert_eq!(
-        foreign.accept(&shielded, now, proves),
-        Err(PoolError::InvalidProof)
-    );
-    assert!(pool.accept(&shielded, now, proves).is_ok());
-    // Replay of the transfer with a valid proof that has other bytes.
-    let other = rerandomize(key, &bytes);
-    assert_ne!(other, bytes);
-    let other = Proof::decode(&other).unwrap();
-    assert_eq!(
-        verifying_key.verify(&other, &shielded.public_inputs(own).inputs()),
-        Ok(())
-    );
-    let proves = |public: &Transfer| verifying_key.verify(&other, &public.inputs()).is_ok();
-    assert_eq!(
-        pool.accept(&shielded, now, proves),
-        Err(PoolError::AlreadySpent { index: 0 })
-    );
-}
-
-/// Re-randomizes a proof, as anybody can who has seen one.
-fn rerandomize(key: &CircuitKey, proof: &[u8]) -> Vec<u8> {
-    let proof = ark_groth16::Proof::<Bn254>::deserialize_compressed(proof).unwrap();
-    let (first, second) = (Fr::from(3), Fr::from(5));
-    let delta = key.key.vk.delta_g2;
-    let other = ark_groth16::Proof::<Bn254> {
-        a: (proof.a * first.inverse().unwrap()).into_affine(),
-        b: (proof.b * first + delta * (first * second)).into_affine(),
-        c: (proof.c + proof.a * second).into_affine(),
-    };
-    let mut bytes = Vec::new();
-    other.serialize_compressed(&mut bytes).unwrap();
-    bytes
-}
-
-/// Adds the same note to each pool.
-fn fund(wallet: &mut Wallet, pool: &mut Pool) {
-    let address = *wallet.keys().viewing_key().address();
-    let note = Note {
-        owner: address.owner(),
-        amount: Units::new(1_000),
-        blinding: Fr::from(4),
-    };
-    let sealed = EncryptedNote::seal(&address, note.amount, note.blinding, &mut rng());
-    let commitment = NoteHasher::default().commitment(&note);
-    let index = pool.deposit(commitment).unwrap();
-    wallet.scan_note(commitment, &sealed.unwrap(), index);
 }

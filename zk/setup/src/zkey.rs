@@ -75,13 +75,19 @@ pub fn import_zkey<C: ConstraintSynthesizer<Fr> + Clone>(
     rng: &mut impl CryptoRng,
 ) -> Result<CircuitKey, ImportError> {
     let constraints = Constraints::of(circuit.clone()).map_err(ImportError::Synthesis)?;
+    let key = read_key(zkey, &constraints)?;
+    key.prove(circuit, rng)?;
+    Ok(key)
+}
+
+fn read_key(zkey: &[u8], constraints: &Constraints) -> Result<CircuitKey, ImportError> {
     let sections = Sections::read(zkey)?;
     if sections.get(1)?.read_all(1, SectionReader::read_u32)? != [GROTH16] {
         return Err(ImportError::WrongProofSystem);
     }
     let header = header(sections.get(2)?, sections.get(3)?)?;
-    check_shape(&header, &constraints)?;
-    check_constraints(sections.get(4)?, &constraints)?;
+    check_shape(&header, constraints)?;
+    check_constraints(sections.get(4)?, constraints)?;
     check_contributions(sections.get(10)?)?;
     let Header {
         wire_count: wires,
@@ -103,9 +109,8 @@ pub fn import_zkey<C: ConstraintSynthesizer<Fr> + Clone>(
         beta_g1: beta,
         delta_g1: delta,
     };
-    let key = CircuitKey::of(&constraints, Origin::Ceremony, key);
+    let key = CircuitKey::of(constraints, Origin::Ceremony, key);
     check_verifying_key(&key)?;
-    key.prove(circuit, rng)?;
     Ok(key)
 }
 

@@ -90,6 +90,22 @@ impl VerifyingKey {
         Err(BatchError::InvalidClaims(bad))
     }
 
+    /// Reports whether all claims hold. Unlike [`Self::verify_batch`], this takes no longer if some
+    /// do not, and has no limit on their number.
+    pub fn are_all_valid(&self, claims: &[Claim<'_>]) -> bool {
+        if let [claim] = claims {
+            return self.verify(claim.proof, claim.inputs).is_ok();
+        }
+        claims.chunks(BATCH_COUNT_MAX).all(|claims| {
+            let has_inputs = |claim: &Claim<'_>| self.check_input_count(claim.inputs).is_ok();
+            let seed = self.batch_seed(claims);
+            let indexed = claims.iter().enumerate();
+            let indexed = indexed.map(|(index, claim)| (index, claim, coefficient(seed, index)));
+            let terms = Term::from_claims(&indexed.collect::<Vec<_>>());
+            claims.iter().all(has_inputs) && self.holds(&left_side(&terms), &terms)
+        })
+    }
+
     /// Hashes all data that a prover can choose.
     fn batch_seed(&self, claims: &[Claim<'_>]) -> Hash {
         let mut hasher = Domain::ProofBatch.hasher();

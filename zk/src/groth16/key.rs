@@ -12,15 +12,12 @@ use ark_bn254::{Bn254, Fr, G1Affine, G1Projective, G2Affine};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::PrimeField;
 use ark_groth16::{Groth16, PreparedVerifyingKey, prepare_verifying_key};
+pub use pyralog_primitives::zk::{INPUT_COUNT_MAX, KEY_BYTES_MAX};
 use pyralog_primitives::{Domain, Hash};
 
 use super::point::{self, PointDecodeError};
 use super::proof::{Proof, PublicInput};
 use super::unsafe_keys;
-
-/// Maximum number of public inputs. Too high: verification becomes expensive, and hashing
-/// the inputs into one is cheaper. Too low: statements must hash their inputs too early.
-pub const INPUT_COUNT_MAX: usize = 64;
 
 const ALPHA_END: usize = 32;
 const BETA_END: usize = ALPHA_END + 64;
@@ -29,8 +26,7 @@ const DELTA_END: usize = GAMMA_END + 64;
 const HEADER_BYTES: usize = DELTA_END + 8;
 const INPUT_POINT_BYTES: usize = 32;
 
-/// Maximum length of a key in bytes.
-pub const KEY_BYTES_MAX: usize = HEADER_BYTES + INPUT_POINT_BYTES * (INPUT_COUNT_MAX + 1);
+const _: () = assert!(KEY_BYTES_MAX == HEADER_BYTES + INPUT_POINT_BYTES * (INPUT_COUNT_MAX + 1));
 
 /// Hash of a key's bytes, which identifies the key in the registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, borsh::BorshSerialize, borsh::BorshDeserialize)]
@@ -93,7 +89,7 @@ pub enum KeyError {
         points: u64,
     },
     /// The hash of the key is not the one in the registry.
-    #[error("the key has the hash {found}, the registry requires {expected}")]
+    #[error("the key has the hash {found}, expected {expected}")]
     HashMismatch {
         /// Hash in the registry.
         expected: KeyHash,
@@ -187,6 +183,12 @@ impl VerifyingKey {
             hash: found,
             prepared: prepare_verifying_key(&key),
         })
+    }
+
+    /// Decodes a key that is not in a registry yet, on the network with this chain id.
+    pub fn decode_unregistered(bytes: &[u8], chain_id: &str) -> Result<Self, KeyError> {
+        let inputs = u16::try_from(check_length(bytes)? - 1).expect("there are at most 64");
+        Self::decode(bytes, KeyHash::of(bytes), inputs, chain_id)
     }
 
     /// Decodes a key without the checks of δ, to show which forgeries a bad key accepts.

@@ -3,12 +3,13 @@
 use std::fmt;
 
 use ark_bn254::{Bn254, Fr};
+use pyralog_primitives::zk::{FieldElement, Groth16Proof};
 
 use super::point::{self, PointDecodeError};
 use crate::field::{decode_field_element, encode_field_element};
 
 /// Length of a compressed proof in bytes: a point of G1, one of G2, one of G1.
-pub const PROOF_BYTES: usize = 128;
+pub const PROOF_BYTES: usize = Groth16Proof::BYTES;
 
 const A_END: usize = 32;
 const B_END: usize = 96;
@@ -104,4 +105,14 @@ impl PublicInput {
     pub fn to_bytes(self) -> [u8; 32] {
         encode_field_element(self.0)
     }
+}
+
+/// Decodes a field element of a transaction or of the state.
+pub fn decode_field(element: FieldElement) -> Result<Fr, NotCanonical> {
+    decode_field_element(*element.as_bytes()).ok_or(NotCanonical)
+}
+
+/// Encodes a field element for a transaction or for the state.
+pub fn encode_field(number: Fr) -> FieldElement {
+    FieldElement::new(encode_field_element(number))
 }

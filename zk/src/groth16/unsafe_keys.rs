@@ -5,6 +5,7 @@
 //! networks, and no setting disables this check.
 
 use pyralog_primitives::Hash;
+use pyralog_primitives::text::decode_hex;
 
 use super::key::{KeyError, KeyHash};
 
@@ -36,10 +37,31 @@ pub const UNSAFE_KEYS: [KeyHash; 4] = [
     ])),
 ];
 
+/// Returns the encodings of the first three [`UNSAFE_KEYS`], which development networks register.
+pub fn development_keys() -> [Vec<u8>; 3] {
+    let texts = [
+        include_str!("development_keys/shielded-transfer.hex"),
+        include_str!("development_keys/sealed-bid.hex"),
+        include_str!("development_keys/quorum-of-four.hex"),
+    ];
+    texts.map(|text| decode_hex(text.trim_end()).expect("the embedded keys are valid hex"))
+}
+
 pub(super) fn check(key: KeyHash, chain_id: &str) -> Result<(), KeyError> {
     if UNSAFE_KEYS.contains(&key) && !chain_id.starts_with(UNSAFE_CHAIN_PREFIX) {
         Err(KeyError::Unsafe { key })
     } else {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn development_keys_are_listed_as_unsafe() {
+        let hashes = development_keys().map(|key| KeyHash::of(&key));
+        assert_eq!(hashes, UNSAFE_KEYS[..3]);
     }
 }

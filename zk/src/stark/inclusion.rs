@@ -42,10 +42,10 @@ const ROWS_PER_LEVEL: usize = rescue::ROWS_PER_PERMUTATION;
 /// Claim that a leaf is in a tree; the public inputs of the proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Inclusion {
-    root: TreeDigest,
-    leaf: TreeDigest,
-    index: LeafIndex,
-    depth: u8,
+    pub(super) root: TreeDigest,
+    pub(super) leaf: TreeDigest,
+    pub(super) index: LeafIndex,
+    pub(super) depth: u8,
 }
 
 /// Reason why a claim is impossible. The caller must change it.

@@ -60,18 +60,6 @@ impl OptionsId {
     }
 }
 
-/// Returns a lower bound on the length of a well-formed proof. The registry rejects
-/// statements with a lower limit. Honest proofs are about ten times as long. Too high: a
-/// possible statement would be rejected. Too low: an impossible statement could be
-/// registered.
-pub const fn air_proof_bytes_min(air: AirId) -> usize {
-    match air {
-        AirId::MerkleInclusion => 4_458,
-        AirId::AppendBatch => 4_907,
-        AirId::HeaderLinkage => 4_570,
-    }
-}
-
 /// Returns the maximum verification cost in the unit of the ledger (about a nanosecond of
 /// one core); it is known before there is a proof. Each value is about twice the measured
 /// time for the longest proof of its kind (0.6 ms and 3.3 ms).

@@ -38,7 +38,7 @@ pub(super) enum Rule {
     CreatedHash(usize),
     /// The public commitment is that of the new note.
     Commitment(usize),
-    /// The spent amounts equal the new amounts and the fee.
+    /// The spent amounts equal the new amounts and the value balance.
     Balance,
     /// The proof binds the external data.
     External,
@@ -150,11 +150,11 @@ impl TransferCircuit {
     pub(super) fn constrain(&self, system: &System) -> Result<RuleRanges<Rule>, SynthesisError> {
         let mut builder = Builder::new(system, self);
         let public = builder.alloc_public_inputs()?;
-        let [root, first, second, one, other, fee, external] = &public;
+        let [root, first, second, one, other, value_balance, external] = &public;
         let spending = builder.recorder.alloc_witness(self.wires.spending_key)?;
         let owner = builder.hashes.owner.hash(&[&spending])?;
         builder.recorder.end_rule(Rule::OwnerHash);
-        let mut balance = fee.negate()?;
+        let mut balance = value_balance.negate()?;
         for (index, nullifier) in [first, second].into_iter().enumerate() {
             balance += builder.constrain_spent(index, &spending, &owner, root, nullifier)?;
         }

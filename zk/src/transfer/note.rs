@@ -1,6 +1,7 @@
 //! Notes, their hashes and their Merkle paths.
 
 use ark_bn254::Fr;
+use pyralog_primitives::Amount;
 
 use crate::poseidon::{Poseidon, Purpose};
 
@@ -16,6 +17,16 @@ impl Units {
     /// Creates an amount.
     pub const fn new(raw: u64) -> Self {
         Self(raw)
+    }
+
+    /// Converts an amount of the ledger; `None` if it exceeds 64 bits.
+    pub fn from_amount(amount: Amount) -> Option<Self> {
+        u64::try_from(amount.get()).ok().map(Self)
+    }
+
+    /// Returns the amount in the type of the ledger.
+    pub const fn to_amount(self) -> Amount {
+        Amount::new(self.0 as u128)
     }
 
     /// Returns the number.

@@ -16,9 +16,11 @@ pub struct Transfer {
     pub nullifiers: [Fr; 2],
     /// Commitments of the new notes.
     pub commitments: [Fr; 2],
-    /// Fee paid to the network. Only this type guarantees that it is below 2⁶⁴: the
-    /// constraints accept any field element.
-    pub fee: Units,
+    /// Value that enters the pool. Only this type guarantees that it is below 2⁶⁴: the constraints
+    /// accept any field element as the value balance.
+    pub value_in: Units,
+    /// Value that leaves the pool, including the fee; the same guarantee applies.
+    pub value_out: Units,
     /// Hash of the external data.
     pub external: Fr,
 }
@@ -28,8 +30,8 @@ impl Transfer {
     pub fn inputs(&self) -> [PublicInput; 7] {
         let [first, second] = self.nullifiers;
         let [one, other] = self.commitments;
-        let fee = Fr::from(self.fee.get());
-        [self.root, first, second, one, other, fee, self.external].map(PublicInput::new)
+        let balance = Fr::from(self.value_out.get()) - Fr::from(self.value_in.get());
+        [self.root, first, second, one, other, balance, self.external].map(PublicInput::new)
     }
 }
 
@@ -78,7 +80,9 @@ pub enum TransferError {
         index: usize,
     },
     /// The amounts do not balance.
-    #[error("unbalanced transfer: the spent amounts differ from the new amounts plus the fee")]
+    #[error(
+        "unbalanced transfer: the spent amounts plus the value in differ from the new amounts plus the value out"
+    )]
     Balance,
 }
 
@@ -120,7 +124,7 @@ pub(super) fn check_at_depth(
     let amounts = |amounts: [Units; 2]| amounts.map(|units| u128::from(units.get())).iter().sum();
     let spent: u128 = amounts(secret.spent.each_ref().map(|spent| spent.amount));
     let made: u128 = amounts(secret.created.map(|made| made.amount));
-    if spent == made + u128::from(transfer.fee.get()) {
+    if spent + u128::from(transfer.value_in.get()) == made + u128::from(transfer.value_out.get()) {
         Ok(())
     } else {
         Err(TransferError::Balance)

@@ -70,7 +70,8 @@ impl Samples {
             root,
             nullifiers,
             commitments: made.map(|made| self.1.commitment(&made)),
-            fee: Units::new(fee),
+            value_in: Units::new(0),
+            value_out: Units::new(fee),
             external: self.field_element(),
         };
         (
@@ -151,7 +152,7 @@ fn native_relation_and_circuit_agree_on_random_instances() {
             0 => transfer.root = number,
             1 => transfer.nullifiers[index] = number,
             2 => transfer.commitments[index] = number,
-            3 => transfer.fee = Units::new(transfer.fee.get() + 1),
+            3 => transfer.value_out = Units::new(transfer.value_out.get() + 1),
             4 => secret.spending_key = number,
             5 => secret.spent[index].blinding = number,
             6 => secret.spent[index].siblings[1] = number,
@@ -306,7 +307,8 @@ fn amount_above_64_bits_violates_only_its_range_check() {
         root,
         nullifiers,
         commitments: notes.map(|made| samples.1.commitment(&made)),
-        fee: Units::new(0),
+        value_in: Units::new(0),
+        value_out: Units::new(0),
         external: samples.field_element(),
     };
     let two_to_64 = Fr::from(u64::MAX) + Fr::ONE;
@@ -377,11 +379,11 @@ fn debug_output_hides_the_transfer_secret() {
 }
 
 #[test]
-fn fee_range_is_guaranteed_by_its_type_and_not_by_the_circuit() {
-    // A fee of −1 would create value if it were accepted as a fee.
+fn negative_value_balance_adds_value_to_the_notes() {
+    // So the verifier must compute the value balance itself, from amounts that it has moved.
     let (transfer, mut secret, _) = honest(12);
     let made = &mut secret.created[0];
-    made.amount = Units::new(made.amount.get() + transfer.fee.get() + 1);
+    made.amount = Units::new(made.amount.get() + transfer.value_out.get() + 1);
     let commitments = secret
         .created
         .map(|made| NoteHasher::default().commitment(&made));
@@ -402,8 +404,8 @@ fn circuit_accepts_one_note_spent_twice_in_one_transfer() {
     let (mut transfer, mut secret, _) = honest(13);
     secret.spent[1] = secret.spent[0].clone();
     transfer.nullifiers[1] = transfer.nullifiers[0];
-    let amount = secret.spent[0].amount.get() - transfer.fee.get() / 2;
-    transfer.fee = Units::new(2 * (transfer.fee.get() / 2));
+    let amount = secret.spent[0].amount.get() - transfer.value_out.get() / 2;
+    transfer.value_out = Units::new(2 * (transfer.value_out.get() / 2));
     secret.created = secret.created.map(|made| Note {
         amount: Units::new(amount),
         ..made

@@ -1,6 +1,7 @@
 //! Queues of unverified transactions, one per source.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use pyralog_primitives::{ByteCount, SignedTransactionId};
 
@@ -24,6 +25,10 @@ pub const SOURCE_COUNT_MAX: usize = 256;
 /// this many forging sources can delay an honest one by a batch each. Too high: more
 /// memory.
 pub const OTHER_SOURCE_COUNT_MAX: usize = 4;
+
+/// Maximum number of shielded transactions in a batch. Too low: batching saves little. Too high: a
+/// flood of proofs delays all other transactions, because a proof costs as much as thirty signatures.
+pub const PROOF_COUNT_MAX: usize = 32;
 
 /// All source queues. A source has a queue while any of its transactions is queued or in
 /// a batch.
@@ -132,14 +137,23 @@ impl SourceQueues {
         pool: &Mempool,
     ) -> Batch {
         let mut groups: BTreeMap<Source, Vec<QueuedTransaction>> = BTreeMap::new();
+        let (mut proof_count, mut deferred) = (0, Vec::new());
         for _ in 0..count_max {
+            while proof_count == PROOF_COUNT_MAX && self.is_next_shielded() {
+                deferred.extend(self.round_robin.pop_front());
+            }
             let Some((source, mut waiting)) = self.next() else {
                 break;
             };
+            proof_count += usize::from(waiting.is_shielded());
             if pool.is_known(&waiting.transaction.pool_transaction().id()) {
                 waiting.signature = SignatureCheck::NotNeeded;
             }
             groups.entry(source).or_default().push(waiting);
+        }
+        // The deferred sources come first in the next batch.
+        for source in deferred.into_iter().rev() {
+            self.round_robin.push_front(source);
         }
         let group = |(source, waiting)| Group {
             source,
@@ -148,7 +162,18 @@ impl SourceQueues {
         };
         Batch {
             groups: groups.into_iter().map(group).collect(),
+            statements: Arc::clone(&pool.statements),
         }
+    }
+
+    fn is_next_shielded(&self) -> bool {
+        let next = || {
+            self.by_source
+                .get(self.round_robin.front()?)?
+                .waiting
+                .front()
+        };
+        next().is_some_and(QueuedTransaction::is_shielded)
     }
 
     /// Removes the next transaction in round-robin order.

@@ -14,4 +14,5 @@ mod network;
 mod random_runs;
 mod set_proofs;
 mod slashing;
+mod statements;
 mod voting;

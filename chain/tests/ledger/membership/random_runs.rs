@@ -77,7 +77,8 @@ fn ledger_equals_model_on_random_blocks() {
     if wanted >= OPERATION_COUNT_DEFAULT {
         let errors = ActionError::ALL.into_iter().filter(|error| {
             let has_scenario = SCENARIOS.iter().any(|scenario| scenario.error == *error);
-            *error >= ActionError::UnsupportedAction && !has_scenario
+            (ActionError::UnsupportedAction..=ActionError::LastMember).contains(error)
+                && !has_scenario
         });
         let required = errors.map(ActionError::reason).chain(REQUIRED);
         let missing: Vec<_> = required.filter(|one| !reached.contains(one)).collect();

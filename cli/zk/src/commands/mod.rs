@@ -1,5 +1,7 @@
 //! Implementation of the commands.
 
+mod ceremony;
+mod export;
 mod prove;
 mod setup;
 mod statements;
@@ -20,6 +22,8 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, ZkError> {
         Command::Verify(args) => verify::run(args, console)?,
         Command::Statements(args) => statements::run(args, console)?,
         Command::Setup(args) => setup::run(args, console)?,
+        Command::Export(args) => export::run(args, console)?,
+        Command::Ceremony(verb) => ceremony::run(verb, console)?,
     }
     Ok(Exit::Ok)
 }

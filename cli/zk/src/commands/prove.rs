@@ -92,11 +92,11 @@ fn prove_snark(
         return Err(ZkError::NeedsProvingKey { statement });
     };
     let file = ProvingKeyFile::read(path, statement, circuit)?;
-    let blinding = Blinding::generate().map_err(ZkError::Randomness)?;
+    let mut blinding = Blinding::generate().map_err(ZkError::Randomness)?;
     let proof = worker::run(console, statement.name(), move |reporter| {
         // The prover checks for an interruption at its next step.
         let _ = reporter.report(Stage::ReadingKey);
-        let key = file.parse()?;
+        let key = file.parse(&task, &mut blinding)?;
         let watch = progress_callback(reporter, Stage::Snark);
         Ok::<_, ZkError>(task.prove(&key, blinding, &watch)?)
     })?;

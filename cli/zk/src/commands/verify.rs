@@ -2,7 +2,7 @@
 
 use pyralog_primitives::{Compute, GenesisHash};
 use pyralog_zk::groth16::{Proof, PublicInput, VerifyingKey};
-use pyralog_zk::stark::{self, StarkError, append, linkage};
+use pyralog_zk::stark::StarkError;
 use pyralog_zk::statement::{Statement, StatementId, System};
 use serde::Serialize;
 
@@ -137,7 +137,7 @@ fn check(file: &str, bytes: &[u8], given: &VerifierInputs) -> Result<VerifiedPro
 }
 
 /// Checks the statement of the proof and its maximum cost, before the proof is decoded.
-fn check_limits(
+pub(super) fn check_limits(
     file: &str,
     found: StatementId,
     proof_bytes: usize,
@@ -151,16 +151,14 @@ fn check_limits(
             claimed,
         });
     }
-    let registry = KnownStatement::registry();
-    let admit = || {
-        let statement = registry.get(found)?;
-        let compute = statement.admit(proof_bytes, statement.compute_max)?;
-        Ok((*statement, compute))
-    };
-    admit().map_err(|problem| VerifyError::NotAdmitted {
-        file: file(),
-        problem,
-    })
+    let statement = claimed.statement();
+    let admitted = statement.admit(proof_bytes, statement.compute_max);
+    admitted
+        .map(|compute| (statement, compute))
+        .map_err(|problem| VerifyError::NotAdmitted {
+            file: file(),
+            problem,
+        })
 }
 
 /// Compares the network of the claim with the selected one; returns `false` if there is
@@ -192,9 +190,7 @@ fn verify(
         VerifierInput::Inputs(inputs) => {
             return verify_snark(file, proof, inputs, statement, given);
         }
-        VerifierInput::Inclusion(claim) => stark::verify(claim, proof),
-        VerifierInput::Append(claim) => append::verify(claim, proof),
-        VerifierInput::Linkage(claim) => linkage::verify(claim, proof),
+        VerifierInput::Stark(claim) => claim.verify(proof),
     };
     verdict.map_err(|problem: StarkError| VerifyError::Stark {
         file: file.to_owned(),

@@ -166,7 +166,7 @@ fn corrupt_proof_or_key_is_rejected() {
     let digit = if &key[index..=index] == "0" { "1" } else { "0" };
     let changed = [&key[..index], digit, &key[index + 1..]].concat();
     shell.write("bid.vk.json", &changed);
-    verify(&shell, "--chain-id dev-net").assert_error(1, "the registry requires 5d91");
+    verify(&shell, "--chain-id dev-net").assert_error(1, "expected 5d91");
     let mut key = fs::read(shell.path("bid.key")).unwrap();
     key.truncate(key.len() - 1);
     fs::write(shell.path("bid.key"), key).unwrap();
@@ -289,8 +289,8 @@ fn transfer_is_checked_against_its_notes_before_the_key_is_read() {
     let [nullifier, commitment] = public_inputs_of_empty_notes();
     let claim = json!({
         "network": number(1), "root": number(0), "nullifiers": [nullifier, nullifier],
-        "commitments": [commitment, commitment], "fee": "0", "valid_until": "9",
-        "encrypted": ["00".repeat(88), "00".repeat(88)],
+        "commitments": [commitment, commitment], "value_in": "0", "value_out": "0",
+        "sender": number(9),
     });
     let mut other = claim.clone();
     shell.write_document("claim.json", "claim", "shielded-transfer", &claim);

@@ -5,9 +5,8 @@ use winterfell::Proof;
 use super::samples::{Samples, tamper_digest};
 use super::*;
 use crate::stark::layout::{MalformedProof, ProofSection};
-use crate::stark::shortest_proof::{assert_minimal, shorten_proof};
 use crate::stark::verifier::CommitmentHasher;
-use crate::stark::{AIR_PROOF_BYTES_MAX, AirId, PROVEN_BITS_MIN, air_proof_bytes_min};
+use crate::stark::{AIR_PROOF_BYTES_MAX, PROVEN_BITS_MIN};
 
 /// Proof that tests share if they only tamper with it. Its trace has padding.
 static SHARED_PROOF: LazyLock<(Append, Vec<u8>)> = LazyLock::new(|| prove_sample(20));
@@ -236,12 +235,4 @@ fn proof_with_flipped_bit_is_rejected_without_a_panic() {
         assert!(refused.is_err(), "byte {index}");
         assert_ne!(refused, Err(StarkError::Panicked), "byte {index}");
     }
-}
-
-#[test]
-fn shortest_well_formed_proof_has_the_declared_minimum_length() {
-    let (claim, proof) = prove_sample(1);
-    let shortest = shorten_proof(&proof, WIDTH);
-    let min = air_proof_bytes_min(AirId::AppendBatch);
-    assert_minimal(&shortest, min, |bytes| verify(&claim, bytes));
 }

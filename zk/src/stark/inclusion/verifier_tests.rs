@@ -6,9 +6,8 @@ use super::samples::{Samples, tamper_digest};
 use super::*;
 use crate::stark::layout::{MalformedProof, ProofSection};
 use crate::stark::reader::Reader;
-use crate::stark::shortest_proof::{assert_minimal, shorten_proof};
 use crate::stark::verifier::CommitmentHasher;
-use crate::stark::{AIR_PROOF_BYTES_MAX, AirId, PROVEN_BITS_MIN, air_proof_bytes_min};
+use crate::stark::{AIR_PROOF_BYTES_MAX, PROVEN_BITS_MIN};
 
 /// Proof that tests share if they only tamper with it.
 static SHARED_PROOF: LazyLock<(Inclusion, Vec<u8>)> = LazyLock::new(|| prove_sample(32));
@@ -216,13 +215,4 @@ fn proof_that_opens_extra_rows_is_rejected() {
         found,
     };
     assert_eq!(malformed(claim, &longer), refused);
-}
-
-#[test]
-fn shortest_well_formed_proof_has_the_declared_minimum_length() {
-    let (claim, proof) = prove_sample(DEPTHS[0]);
-    assert_eq!(DEPTHS.iter().min(), Some(&claim.depth));
-    let shortest = shorten_proof(&proof, WIDTH);
-    let min = air_proof_bytes_min(AirId::MerkleInclusion);
-    assert_minimal(&shortest, min, |bytes| verify(&claim, bytes));
 }

@@ -15,7 +15,9 @@ use jsonrpsee::core::client::Subscription;
 use jsonrpsee::http_client::transport::Error as HttpFailure;
 use jsonrpsee::http_client::{HeaderMap, HeaderValue, HttpClient, HttpClientBuilder};
 use jsonrpsee::ws_client::{PingConfig, WsClient, WsClientBuilder};
-use pyralog_api::{Cursor, EventFilter, EventItem, PyralogClient, RpcError, RpcErrorKind};
+use pyralog_api::{
+    Cursor, EventFilter, EventItem, PuzzleSolvingClient, PyralogClient, RpcError, RpcErrorKind,
+};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -46,7 +48,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct NodeClient {
     endpoint: Endpoint,
     runtime: Runtime,
-    http: HttpClient,
+    http: PuzzleSolvingClient<HttpClient>,
 }
 
 impl NodeClient {
@@ -75,7 +77,7 @@ impl NodeClient {
         Ok(Self {
             endpoint,
             runtime,
-            http,
+            http: PuzzleSolvingClient(http),
         })
     }
 
@@ -86,7 +88,7 @@ impl NodeClient {
     /// Sends a request and waits for the response.
     pub(crate) fn request<'a, T, F>(
         &'a self,
-        call: impl FnOnce(&'a HttpClient) -> F,
+        call: impl FnOnce(&'a PuzzleSolvingClient<HttpClient>) -> F,
     ) -> Result<T, NodeError>
     where
         F: Future<Output = Result<T, ClientError>>,
@@ -97,7 +99,7 @@ impl NodeClient {
     /// Sends a request, and repeats it while the node's rate limit rejects it.
     pub(crate) fn request_with_backoff<'a, T, F>(
         &'a self,
-        call: impl Fn(&'a HttpClient) -> F,
+        call: impl Fn(&'a PuzzleSolvingClient<HttpClient>) -> F,
     ) -> Result<T, NodeError>
     where
         F: Future<Output = Result<T, ClientError>>,
@@ -118,7 +120,7 @@ impl NodeClient {
     pub(crate) fn request_with_timeout<'a, T, F>(
         &'a self,
         limit: Duration,
-        call: impl FnOnce(&'a HttpClient) -> F,
+        call: impl FnOnce(&'a PuzzleSolvingClient<HttpClient>) -> F,
         beat: impl FnMut(),
     ) -> Result<T, NodeError>
     where
@@ -153,8 +155,9 @@ impl NodeClient {
                 .enable_ws_ping(PingConfig::default())
                 .build(self.endpoint.url.web_socket())
                 .await?;
+            let client = PuzzleSolvingClient(client);
             let events = client.subscribe_events(Some(filter), Some(after)).await?;
-            Ok((client, events))
+            Ok((client.0, events))
         };
         let connected = self.runtime.block_on(connect);
         let (client, events) = connected.map_err(|error: ClientError| self.node_error(error))?;

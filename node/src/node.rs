@@ -125,6 +125,7 @@ impl Node {
             queries: sql_server.as_ref().map(SqlServer::queries),
             ..shared.context(network, key.as_ref(), &settings, peers.clone(), admin_token)
         };
+        let puzzles = rpc::PuzzleGate::new(&settings.rpc, context.genesis.hash(), shared.clock)?;
         let mut tasks = JoinSet::new();
         let sql_database = sql_server.as_ref().map(|server| server.database().clone());
         let anchors = anchor_settings(&context.genesis, home, &settings.database, rpc)?;
@@ -155,7 +156,7 @@ impl Node {
             let tables = shared.tables(&context, server.database().downgrade());
             tasks.spawn(server.serve(tables, shared.stop.clone()));
         }
-        let server = rpc::serve(listeners.rpc, Arc::new(context), shared.clock);
+        let server = rpc::serve(listeners.rpc, Arc::new(context), puzzles, shared.clock);
         // As late as possible: the swarm reports the addresses of the interfaces one by one.
         let p2p = peers.as_ref().and_then(SwarmHandle::advertised_address);
         let SharedHandles {

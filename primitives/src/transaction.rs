@@ -55,7 +55,7 @@ pub struct TransactionBody {
     pub compute_max: Compute,
     /// Actions, executed atomically.
     pub actions: List<Action, ACTION_COUNT_MAX>,
-    /// Solution of a proof-of-work puzzle, if the network requires one.
+    /// Proof-of-work nonce. Only the mempool uses it; block validation ignores it.
     #[serde(deserialize_with = "required_option")]
     pub work: Option<WorkNonce>,
 }

@@ -27,6 +27,7 @@ mod binary;
 mod long_values;
 pub mod net;
 mod process;
+pub mod process_stats;
 mod rng;
 mod sandbox;
 mod timeouts;

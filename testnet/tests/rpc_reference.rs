@@ -264,7 +264,8 @@ impl Reference {
         let parameters = self.parameters(method, Height::FIRST);
         let shown = json!(parameters);
         let request = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{shown}}}"#);
-        if method.starts_with("pyralog_unsubscribe") {
+        // These need the response to an earlier request.
+        if method.starts_with("pyralog_unsubscribe") || method == "pyralog_submitWork" {
             return String::new();
         }
         if method.starts_with("pyralog_subscribe") {

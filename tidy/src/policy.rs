@@ -119,7 +119,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree]),
     ("chain/timestamp", Chain, &[Primitives]),
     ("chain/witness", Chain, &[Primitives, Chain]),
-    ("node/api", Api, &[Primitives, Genesis, Chain]),
+    ("node/api", Api, &[Primitives, Genesis, Zk, Chain]),
     ("node/config", Config, &[Primitives]),
     (
         "node/anchor",

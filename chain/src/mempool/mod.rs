@@ -73,7 +73,7 @@ pub use pool::{Limits, LimitsError, Mempool};
 pub use pool_transaction::{
     ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction, WeakPoolTransaction,
 };
-pub use priority::Priority;
+pub use priority::{Priority, work_puzzle};
 pub use rejection::Rejection;
 pub use rules::AdmissionRules;
 pub use status::{

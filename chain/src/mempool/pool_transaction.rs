@@ -148,7 +148,7 @@ impl PoolTransaction {
             sender: body.sender.address(),
             bytes,
             units,
-            priority: Priority::of(body.tip, units),
+            priority: Priority::of(body.tip, units).with_work(body, units),
             base_fee_limit: units.base_fee_limit(body.fee_max, body.tip),
             spends: spends(body),
             // Decoding leaves spare capacity in long values; a copy has none.

@@ -1,13 +1,21 @@
-//! Transaction priority: the proposer's tip per unit of cost.
+//! Transaction priority: the proposer's tip per unit of cost, plus the sender's proof of work.
 
+use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{Amount, ByteCount, Compute};
+use pyralog_work::{Puzzle, Seed, Target, TargetError};
+
+use crate::fees::signed_size;
 
 /// Number of fractional bits. Too low: small tips of large transactions have equal
 /// priority.
 const FRACTION_BITS: u32 = 32;
 
+/// Binary logarithm of the hashes per unit of cost that count as no effort. Too low: trivial work
+/// overtakes and evicts all transactions without a tip.
+const EFFORT_FLOOR_BITS: u32 = 8;
+
 /// Tip per unit of cost, in 2⁻³² of the smallest token unit, rounded down. A unit of cost
-/// is a byte or a unit of compute.
+/// is a byte or a unit of compute. The effort of a proof of work is added to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Priority(u128);
 
@@ -33,6 +41,16 @@ impl Priority {
         Self((whole << FRACTION_BITS) | ((rest << FRACTION_BITS) / units.0))
     }
 
+    /// Adds the effort of a transaction: the zero bits of its proof of work above the minimum.
+    pub(super) fn with_work(self, body: &TransactionBody, units: CostUnits) -> Self {
+        let Some(nonce) = body.work else {
+            return self;
+        };
+        let bits = Seed::of_transaction(body).zero_bits(nonce);
+        let effort = bits.saturating_sub(units.zero_bits_min());
+        Self(self.0.saturating_add(effort.into()))
+    }
+
     /// Returns the minimum tip with a higher priority than this, or the largest amount if
     /// there is none.
     pub(super) fn tip_above(self, units: CostUnits) -> Amount {
@@ -48,6 +66,14 @@ impl Priority {
     }
 }
 
+/// Returns the puzzle whose solution gives a transaction at least this effort. `body.work` must have a
+/// placeholder, because the size of the transaction counts.
+pub fn work_puzzle(body: &TransactionBody, effort: u8) -> Result<Puzzle, TargetError> {
+    let units = CostUnits::of(signed_size(body), body.compute_max);
+    let target = Target::from_zero_bits(units.zero_bits_min() + u32::from(effort))?;
+    Ok(Puzzle::new(Seed::of_transaction(body), target))
+}
+
 /// Sum of bytes and compute units, as counted by the fee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CostUnits(u128);
@@ -57,6 +83,11 @@ impl CostUnits {
     /// transaction has bytes.
     pub(super) fn of(bytes: ByteCount, compute_max: Compute) -> Self {
         Self((u128::from(bytes.get()) + u128::from(compute_max.get())).max(1))
+    }
+
+    /// Returns the zero bits of a proof of work with no effort.
+    fn zero_bits_min(self) -> u32 {
+        self.0.ilog2() + EFFORT_FLOOR_BITS
     }
 
     /// Returns the highest base fee at which `fee_max` covers the maximum fee and the

@@ -1,9 +1,10 @@
 //! Tests of the order in which transactions are selected for a block.
 
 use pyralog_chain::ChainConfig;
-use pyralog_chain::mempool::{PoolTransaction, SKIPPED_SENDER_COUNT_MAX, Standing};
+use pyralog_chain::mempool::{PoolTransaction, SKIPPED_SENDER_COUNT_MAX, Standing, work_puzzle};
 use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
-use pyralog_primitives::{Amount, Nonce};
+use pyralog_primitives::{Amount, Nonce, WorkNonce};
+use pyralog_work::{Progress, Search, StepCount};
 
 use crate::fixtures::{
     BASE_FEE, MemoryAccounts, UNLIMITED_SPACE, address, candidates, draft, must_admit, pool,
@@ -25,6 +26,34 @@ fn highest_tip_per_cost_is_first_and_equals_by_arrival() {
     let dear = must_admit(&mut pool, &ledger, draft(4, 0).tip(6_000).compute(21_000));
     let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
     assert_eq!(ids(&order), ids(&[high, same, dear, low]));
+}
+
+#[test]
+fn work_orders_transactions_with_equal_tips() {
+    let with_work = |sender, effort| {
+        let mut draft = draft(sender, 0).tip(0);
+        draft.body.work = Some(WorkNonce::new(0));
+        let puzzle = work_puzzle(&draft.body, effort).unwrap();
+        let mut search = Search::new(puzzle, WorkNonce::new(0));
+        let Progress::Found(nonce) = search.run(StepCount::new(u32::MAX)) else {
+            panic!("no solution");
+        };
+        draft.body.work = Some(nonce);
+        draft
+    };
+    let (mut pool, ledger) = (pool(), MemoryAccounts::funded(9, 0));
+    let much = with_work(4, 3);
+    let plain = must_admit(&mut pool, &ledger, draft(1, 0).tip(0));
+    // The solution of another transaction is worth nothing.
+    let mut copy = draft(2, 0).tip(0);
+    copy.body.work = much.body.work;
+    let copy = must_admit(&mut pool, &ledger, copy);
+    let little = must_admit(&mut pool, &ledger, with_work(3, 1));
+    let much = must_admit(&mut pool, &ledger, much);
+    let tipped = must_admit(&mut pool, &ledger, draft(5, 0).tip(1));
+    assert!(much.priority().get() >= 3);
+    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    assert_eq!(ids(&order), ids(&[tipped, much, little, plain, copy]));
 }
 
 #[test]

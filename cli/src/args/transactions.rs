@@ -249,6 +249,9 @@ pub(crate) struct SendOptions {
     /// Tip for the block proposer, in tokens; raises the priority
     #[arg(long, default_value = "0", value_name = "TOKENS")]
     pub(crate) tip: Amount,
+    /// Rank above other transactions without a tip by proof of work: 1 to 12; each step doubles the time
+    #[arg(long, value_name = "EFFORT", value_parser = clap::value_parser!(u8).range(1..=12))]
+    pub(crate) work_effort: Option<u8>,
     /// Maximum total fee [default: twice the current base fee, plus the tip]
     #[arg(long, value_name = "TOKENS")]
     pub(crate) fee_max: Option<Amount>,

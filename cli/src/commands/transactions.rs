@@ -195,6 +195,7 @@ pub(super) fn send(
             sender: signer.public_key(),
             actions: List::new(vec![action]).expect("one action is not too many"),
             tip: sending.tip,
+            effort: sending.work_effort,
             fee_max: sending.fee_max,
             nonce: sending.nonce,
             valid_for: sending.valid_for,
@@ -266,7 +267,7 @@ impl TransactionSender<'_> {
 
     /// Signs and submits the transaction.
     fn sign_and_submit(&self) -> Result<(DraftView, SubmitResponse), CliError> {
-        let (draft, network) = self.prepare()?;
+        let (mut draft, network) = self.prepare()?;
         let console = self.context.console;
         let key = if let Some(key) = self.secret_key.get() {
             key
@@ -274,6 +275,12 @@ impl TransactionSender<'_> {
             let key = self.signer.unlock(self.sending.password_file(), console)?;
             self.secret_key.get_or_init(|| key)
         };
+        if let Some(effort) = self.request.effort {
+            console.info(format_args!(
+                "searching for a proof of work of effort {effort}"
+            ));
+            draft.add_work(effort);
+        }
         let view = DraftView::of(&draft, network);
         let transaction = draft.body.sign(key).map_err(SendError::Sign)?;
         let id = transaction.id();

@@ -2,12 +2,14 @@
 
 use pyralog_api::{AccountView, Hex, NodeStatus, PyralogClient, SimulationResult};
 use pyralog_chain::fees::{fee_limit, signed_size, worst_fee};
+use pyralog_chain::mempool::work_puzzle;
 use pyralog_chain::transaction_compute;
 use pyralog_primitives::action::{ACTION_COUNT_MAX, Action};
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::transaction::TransactionBody;
-use pyralog_primitives::{Amount, BlockCount, ByteCount, Height, Nonce, PublicKey};
+use pyralog_primitives::{Amount, BlockCount, ByteCount, Height, Nonce, PublicKey, WorkNonce};
+use pyralog_work::{Progress, Search, StepCount};
 
 use super::SendError;
 use crate::error::CliError;
@@ -18,6 +20,8 @@ pub(crate) struct TransactionRequest {
     pub(crate) sender: PublicKey,
     pub(crate) actions: List<Action, ACTION_COUNT_MAX>,
     pub(crate) tip: Amount,
+    /// Effort of the proof of work, if any.
+    pub(crate) effort: Option<u8>,
     pub(crate) fee_max: Option<Amount>,
     pub(crate) nonce: Option<Nonce>,
     pub(crate) valid_for: BlockCount,
@@ -30,6 +34,18 @@ pub(crate) struct Draft {
     pub(crate) bytes: ByteCount,
     /// Result that the node simulated for the next block.
     pub(crate) simulated: SimulationResult,
+}
+
+impl Draft {
+    /// Replaces the placeholder in the body with a proof of work.
+    pub(crate) fn add_work(&mut self, effort: u8) {
+        let puzzle = work_puzzle(&self.body, effort).expect("the effort is at most 12");
+        let mut search = Search::new(puzzle, WorkNonce::new(0));
+        // After 2⁴⁰ attempts without a solution, the transaction is sent with the placeholder.
+        if let Progress::Found(nonce) = search.run(StepCount::new(u32::MAX)) {
+            self.body.work = Some(nonce);
+        }
+    }
 }
 
 impl TransactionRequest {
@@ -93,7 +109,8 @@ impl TransactionRequest {
             tip: self.tip,
             compute_max: transaction_compute(self.actions.iter()),
             actions: self.actions.clone(),
-            work: None,
+            // A placeholder, so that the size is final.
+            work: self.effort.map(|_| WorkNonce::new(0)),
         }
     }
 }

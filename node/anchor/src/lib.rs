@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use jsonrpsee::core::ClientError;
 use jsonrpsee::http_client::{HttpClient, HttpClientBuilder};
-use pyralog_api::RpcError;
+use pyralog_api::{PuzzleSolvingClient, RpcError};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{Address, Amount, GenesisHash, LeafCount, SecretKey};
@@ -170,7 +170,7 @@ impl From<ClientError> for AnchoringError {
 
 /// Connection to the chain, with everything that a run needs.
 struct Chain {
-    client: HttpClient,
+    client: PuzzleSolvingClient<HttpClient>,
     settings: AnchorSettings,
     journal: Name,
 }
@@ -181,7 +181,7 @@ pub async fn run(mut service: AnchorService, settings: AnchorSettings) {
         .request_timeout(REQUEST_TIMEOUT)
         .build(&settings.node);
     let client = match client {
-        Ok(client) => client,
+        Ok(client) => PuzzleSolvingClient(client),
         Err(error) => {
             warn!(%error, node = settings.node, "the database is not anchored: invalid URL");
             return;

@@ -25,6 +25,7 @@ mod methods;
 mod node_views;
 mod openrpc;
 mod peer_views;
+mod puzzle;
 mod query_views;
 mod state_views;
 mod subject;
@@ -41,6 +42,7 @@ pub use node_views::{
 };
 pub use openrpc::openrpc_document;
 pub use peer_views::{BanView, ForeignPeerView, PeerView, PeersView};
+pub use puzzle::{PuzzleSolvingClient, READ_BYTES_PER_UNIT, WorkChallenge};
 pub use query_views::{QueryColumn, QueryFormat, QueryResult};
 pub use state_views::{
     AccountView, EntriesView, EntryView, ShieldedActionsView, StateView, StatementView,

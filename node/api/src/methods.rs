@@ -8,7 +8,9 @@ use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
-use pyralog_primitives::{Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId};
+use pyralog_primitives::{
+    Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -16,7 +18,7 @@ use crate::{
     AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter, EventItem, GenesisView,
     Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView, ShieldedActionsView,
     SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
-    TransactionStatus, ValidatorsView, WaitFor,
+    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 
 /// RPC methods of a node. [`crate::discover()`] describes each.
@@ -127,6 +129,18 @@ pub trait Pyralog {
     /// Returns the limits of this node: a [`crate::Limits`].
     #[method(name = "limits")]
     async fn limits(&self) -> Result<Value, ErrorObjectOwned>;
+
+    /// Returns a challenge, unless the node uses no puzzles or the connection has the maximum credit.
+    #[method(name = "workChallenge", with_extensions)]
+    async fn work_challenge(&self) -> Result<Option<WorkChallenge>, ErrorObjectOwned>;
+
+    /// Submits the solution of a challenge; returns the credit of this connection in cost units.
+    #[method(name = "submitWork", with_extensions)]
+    async fn submit_work(
+        &self,
+        challenge: WorkChallenge,
+        nonce: WorkNonce,
+    ) -> Result<u32, ErrorObjectOwned>;
 
     /// Returns the connected and the banned peers.
     #[method(name = "peers")]

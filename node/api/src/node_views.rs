@@ -122,6 +122,10 @@ pub struct Limits {
     pub subscription_total_max: usize,
     /// Rate limit per client address in cost units per second; 0 means unlimited.
     pub rate_limit: u32,
+    /// Difficulty of client puzzles in bits; 0 means that the node uses none.
+    pub puzzle_bits: u32,
+    /// With client puzzles: cost units per second that all connections without credit share.
+    pub free_rate: u32,
     /// Cost of requests by method; methods that are not listed cost 1.
     pub prices: Vec<(&'static str, u32)>,
     /// Maximum number of transactions in one `submitTransactions` request.

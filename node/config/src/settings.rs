@@ -134,6 +134,17 @@ settings! {
             at_least(100, "a single expensive request always exceeds the limit")
                 .at_most(1_000_000_000, "the limit has no effect; use 0 for unlimited")
                 .or_zero();
+        /// Difficulty of client puzzles in leading zero bits, such as 22; 0 disables them.
+        /// Above `free_rate`, clients must solve puzzles to be served.
+        puzzle_bits: u32 = "0",
+            at_least(8, "a solution costs less than the request that submits it")
+                .at_most(26, "clients reject the puzzle")
+                .or_zero();
+        /// With puzzles: cost units per second that all clients together get without
+        /// solving one.
+        free_rate: u32 = "500",
+            at_least(100, "clients wait too long for a puzzle")
+                .at_most(1_000_000, "the node never requires a puzzle");
     }
     /// Peer-to-peer network.
     p2p: P2pSettings {

@@ -10,21 +10,23 @@ use pyralog_api::{
     AccountView, BlockView, Cursor, EntriesView, EventFilter, GenesisView, Hex, NodeStatus,
     PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError, ShieldedActionsView,
     SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
-    TransactionStatus, ValidatorsView, WaitFor,
+    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
-use pyralog_primitives::{Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId};
+use pyralog_primitives::{
+    Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::context::RpcContext;
 use super::errors::stopping_error;
 use super::query::Query;
-use super::{peers, query, reads, submit, subscriptions, wait};
+use super::{peers, puzzles, query, reads, submit, subscriptions, wait};
 
 type RpcResult<T> = Result<T, ErrorObjectOwned>;
 
@@ -190,6 +192,19 @@ impl PyralogServer for RpcHandler {
 
     async fn limits(&self) -> RpcResult<Value> {
         Ok(json!(reads::limits(&self.0)))
+    }
+
+    async fn work_challenge(&self, caller: &Extensions) -> RpcResult<Option<WorkChallenge>> {
+        Ok(puzzles::work_challenge(caller))
+    }
+
+    async fn submit_work(
+        &self,
+        caller: &Extensions,
+        challenge: WorkChallenge,
+        nonce: WorkNonce,
+    ) -> RpcResult<u32> {
+        Ok(puzzles::submit_work(caller, &challenge, nonce)?)
     }
 
     async fn subscribe_events(

@@ -19,6 +19,7 @@ use pyralog_telemetry::metrics::Metrics;
 use serde_json::{Value, json};
 
 use super::errors::stopping_error;
+use super::puzzles::Meter;
 use super::rate_limit::{RateLimiter, price_of};
 use super::server::{FlowControl, InFlight};
 use super::submit::reject_if_busy;
@@ -106,6 +107,13 @@ impl MiddlewareState {
         request: &Request<'_>,
     ) -> Result<(&'static str, MemoryShare), RpcError> {
         let caller = request.extensions().get::<Caller>();
+        if let Some(meter) = request.extensions().get::<Arc<Meter>>() {
+            if caller.is_some_and(|caller| caller.is_admin) {
+                meter.add_credit();
+            }
+            let charged = meter.charge_request(request.method_name());
+            charged.inspect_err(|_| self.metrics.rpc.count_shed("work_required"))?;
+        }
         let method = self.admit(request.method_name(), caller)?;
         let length = request.params.as_ref().map_or(0, |text| text.get().len());
         reject_if_busy(&self.pool, &self.metrics, method, length)?;

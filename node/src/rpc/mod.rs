@@ -10,6 +10,7 @@
 //!   the limit the server stops reading from it, and it closes slow readers ([`server`]);
 //! - unsent responses of all connections share one memory budget ([`unsent`]);
 //! - each address has a bounded number of connections ([`addresses`]);
+//! - with client puzzles, the load from clients without credit is bounded ([`puzzles`]);
 //! - administration requires the admin token, whatever the address ([`admin`]).
 
 mod addresses;
@@ -20,6 +21,7 @@ mod errors;
 mod methods;
 mod middleware;
 mod peers;
+mod puzzles;
 mod query;
 mod rate_limit;
 mod reads;
@@ -32,6 +34,7 @@ mod wait;
 pub(crate) use admin::AdminToken;
 pub(crate) use context::RpcContext;
 pub(crate) use peers::peer_view;
+pub(crate) use puzzles::PuzzleGate;
 pub(crate) use query::QueryService;
 pub(crate) use reads::validator_views;
 pub(crate) use server::{Server, serve};

@@ -18,7 +18,7 @@ use super::addresses::client_prefix;
 const DEFAULT_PRICE: u32 = 1;
 
 /// Cost of other requests, relative to the cheapest read.
-pub(crate) const PRICES: [(&str, u32); 13] = [
+pub(crate) const PRICES: [(&str, u32); 14] = [
     ("pyralog_submitTransaction", 2),
     ("pyralog_submitTransactions", 64),
     ("pyralog_simulateTransaction", 5),
@@ -32,6 +32,7 @@ pub(crate) const PRICES: [(&str, u32); 13] = [
     ("pyralog_executeSql", 50),
     ("pyralog_subscribeEvents", 20),
     ("pyralog_subscribeBlocks", 20),
+    ("rpc.discover", 20),
 ];
 
 /// Maximum number of addresses with a bucket that is not full. Beyond it, the limiter

@@ -310,6 +310,8 @@ pub(super) fn limits(context: &RpcContext) -> Limits {
         subscription_count_max: settings.subscription_count_max,
         subscription_total_max: settings.subscription_total_max,
         rate_limit: settings.rate_limit,
+        puzzle_bits: settings.puzzle_bits,
+        free_rate: settings.free_rate,
         prices: PRICES.to_vec(),
         submit_count_max: SUBMIT_COUNT_MAX,
         entries_count_max: ENTRIES_COUNT_MAX as usize,

@@ -43,6 +43,7 @@ use super::context::RpcContext;
 use super::cors::{CorsDecision, CorsPolicy, add_cors_headers};
 use super::methods::RpcHandler;
 use super::middleware::{Caller, HttpShare, MiddlewareState, RpcMiddleware};
+use super::puzzles::{Meter, Metered, PuzzleGate};
 use super::rate_limit::RateLimiter;
 use super::unsent::{MemoryShare, UnsentBudget};
 use super::wait::WAIT_MAX;
@@ -90,7 +91,7 @@ impl Server {
 }
 
 /// Permits of one connection, released when it ends.
-struct ConnectionPermit {
+pub(super) struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
     _of_address: OwnedSemaphorePermit,
     _open: GaugeGuard,
@@ -114,6 +115,7 @@ struct Connection {
     caller: Caller,
     permit: Arc<ConnectionPermit>,
     flow: Arc<FlowControl>,
+    meter: Option<Arc<Meter>>,
 }
 
 /// State shared by all connections.
@@ -125,13 +127,20 @@ struct ServerState {
     connection_permits: Arc<Semaphore>,
     /// Connection limits per address.
     addresses: AddressBudgets,
+    /// `None` if client puzzles are disabled.
+    puzzles: Option<Arc<PuzzleGate>>,
     sources: AtomicU64,
     context: Arc<RpcContext>,
     stop: StopHandle,
 }
 
 /// Serves a listener until the server is stopped.
-pub(crate) fn serve(listener: TcpListener, context: Arc<RpcContext>, clock: Clock) -> Server {
+pub(crate) fn serve(
+    listener: TcpListener,
+    context: Arc<RpcContext>,
+    puzzles: Option<Arc<PuzzleGate>>,
+    clock: Clock,
+) -> Server {
     let settings = &context.settings;
     let methods = rpc_module(&context);
     let names = methods.method_names().collect();
@@ -157,6 +166,7 @@ pub(crate) fn serve(listener: TcpListener, context: Arc<RpcContext>, clock: Cloc
         ),
         connection_permits: Arc::new(Semaphore::new(settings.connection_count_max)),
         addresses: AddressBudgets::new(settings, settings.connections_per_address_max),
+        puzzles,
         sources: AtomicU64::new(1),
         methods: served,
         stop,
@@ -232,7 +242,11 @@ fn start_connection(
     let of_address = shared.addresses.get(address.ip()).try_acquire_owned();
     let Ok(of_address) = of_address else {
         metrics.count_shed("connections");
-        tokio::spawn(reject_connection(stream, permit));
+        // Under a flood, closing the socket is all that the server can afford.
+        let gate = shared.puzzles.as_deref();
+        if gate.is_none_or(PuzzleGate::try_charge_rejection) {
+            tokio::spawn(reject_connection(stream, permit));
+        }
         return;
     };
     let connection_permit = ConnectionPermit {
@@ -286,11 +300,15 @@ async fn serve_connection(
         after_stop: STOP_GRACE,
         stop: stop.clone(),
     };
+    let gate = shared.puzzles.clone();
+    let meter = gate.map(|gate| Meter::new(gate, caller.source, Arc::clone(&permit)));
+    let stream = Metered::new(stream, meter.clone());
     let stream = Stream::new(stream, Arc::clone(&flow), limits);
     let connection = Connection {
         caller,
         permit,
         flow,
+        meter,
     };
     let answering = Arc::clone(&shared);
     let service = service_fn(move |request| {
@@ -352,6 +370,7 @@ async fn handle_request(
         caller,
         permit,
         flow,
+        meter,
     } = connection;
     let origin = match shared.origins.decide(request.method(), request.headers()) {
         CorsDecision::Respond(response) => return Ok(response),
@@ -367,6 +386,9 @@ async fn handle_request(
     extensions.insert(Caller { is_admin, ..caller });
     // A WebSocket outlives its HTTP connection and keeps its permit.
     extensions.insert(permit);
+    if let Some(meter) = meter {
+        extensions.insert(meter);
+    }
     if let Some(flow) = &flow {
         extensions.insert(InFlight::Upgrade(Arc::clone(flow)));
     }

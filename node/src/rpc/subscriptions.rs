@@ -23,6 +23,7 @@ use super::addresses::AddressBudgets;
 use super::context::RpcContext;
 use super::errors::read_error;
 use super::middleware::client_address;
+use super::puzzles::Meter;
 use super::rate_limit::RateLimiter;
 use crate::chain::{ChainHead, Clock};
 
@@ -103,6 +104,7 @@ struct Subscriber {
     sink: SubscriptionSink,
     heads: watch::Receiver<Arc<ChainHead>>,
     address: IpAddr,
+    meter: Option<Arc<Meter>>,
     _permit: SubscriptionPermit,
 }
 
@@ -133,6 +135,7 @@ async fn accept(
     Some(Subscriber {
         context: Arc::clone(context),
         sink,
+        meter: caller.get().cloned(),
         heads,
         address,
         _permit: permit,
@@ -212,6 +215,10 @@ impl Subscriber {
     async fn wait_for_budget(&self, height: Height) {
         if self.context.feed.recent_block(height).is_some() {
             return;
+        }
+        if let Some(meter) = &self.meter {
+            meter.charge(STORED_HEIGHT_PRICE);
+            Arc::clone(meter).wait().await;
         }
         let budget = &self.context.subscriptions;
         let spend = || {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use pyralog_testnet::process_stats;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::time::{Instant, sleep_until};
 
 use super::finality::Finality;
 use super::outcomes::Outcomes;
-use super::process_stats;
 use super::reads::Reads;
 
 /// Measurements of one phase.

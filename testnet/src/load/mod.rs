@@ -31,7 +31,6 @@ mod latencies;
 mod measurement;
 mod outcomes;
 mod phase;
-mod process_stats;
 mod reads;
 mod report;
 mod senders;

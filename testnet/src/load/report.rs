@@ -3,11 +3,11 @@
 use std::fmt::{self, Write};
 
 use pyralog_primitives::ByteCount;
+use pyralog_testnet::process_stats::peak_memory;
 
 use super::hardware_limit::HardwareLimit;
 use super::latencies::{Latencies, Millis};
 use super::measurement::PhaseMeasurement;
-use super::process_stats::peak_memory;
 use super::reads::Reads;
 use super::targets::Target;
 

@@ -7,9 +7,9 @@
 //!   target follows the block interval ([`retarget()`]).
 //!
 //! Invariants:
-//! - a solution is bound to network, client, request, target, expiry and a nonce that
-//!   only the server can create. So clients cannot work ahead, and cannot reuse a
-//!   solution for another server or request;
+//! - the solution of a challenge is bound to network, client, subject, target, expiry and a nonce
+//!   that only the server can create. So clients cannot work ahead, and cannot reuse it for another
+//!   server. The work of a transaction has no challenge, and can be done in advance;
 //! - each solution is accepted once: the server stores it until it expires, and rejects
 //!   it if the replay cache is full;
 //! - verification costs at most [`CHECK_COMPRESSIONS`] compressions of BLAKE3 for any
@@ -44,7 +44,7 @@ pub use challenge::{
     ServerNonce, Solution, SolutionError,
 };
 pub use compact::{CompactTarget, CompactTargetError};
-pub use puzzle::{EpochNonce, NotEnoughWork, Puzzle, Seed, Subject};
+pub use puzzle::{NotEnoughWork, Puzzle, Seed, Subject};
 pub use replay::REPLAY_COUNT_MAX;
 pub use retarget::{RETARGET_FACTOR_MAX, RetargetError, retarget};
 pub use search::{Progress, Search, StepCount};

@@ -9,9 +9,10 @@ use pyralog_primitives::kernel::{RawPair, hash_pairs};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{Domain, GenesisHash, Hash, WorkNonce};
 
+use crate::search::high_u64;
 use crate::target::Target;
 
-/// Subject of the work: the hash of a request or of a transaction body.
+/// Subject of the work: the hash of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject(Hash);
 
@@ -22,33 +23,7 @@ impl Subject {
         Self(hash)
     }
 
-    /// Returns the subject of a transaction body: its id without the solution.
-    pub fn of_body(body: &TransactionBody) -> Self {
-        let unsolved = TransactionBody {
-            work: None,
-            ..body.clone()
-        };
-        Self(unsolved.id().get())
-    }
-
     /// Returns the hash.
-    pub const fn get(self) -> Hash {
-        self.0
-    }
-}
-
-/// Unpredictable value of an epoch, such as the id of its first block. It prevents that
-/// clients compute work for transactions far ahead.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EpochNonce(Hash);
-
-impl EpochNonce {
-    /// Creates an epoch from its nonce.
-    pub const fn new(nonce: Hash) -> Self {
-        Self(nonce)
-    }
-
-    /// Returns the nonce.
     pub const fn get(self) -> Hash {
         self.0
     }
@@ -64,9 +39,34 @@ impl Seed {
         Self(hash)
     }
 
+    /// Returns the seed of a transaction. The sender searches before signing, because the signature
+    /// covers the solution (`TransactionBody::work`).
+    pub fn of_transaction(body: &TransactionBody) -> Self {
+        let unsolved = TransactionBody {
+            work: None,
+            ..body.clone()
+        };
+        let mut hasher = Domain::WorkSeed.hasher();
+        hasher
+            .update(b"transaction")
+            .update(unsolved.id().get().as_bytes());
+        Self(hasher.finish())
+    }
+
     /// Returns the hash.
     pub const fn get(self) -> Hash {
         self.0
+    }
+
+    /// Returns the number of leading zero bits that a nonce achieves, up to 64.
+    pub fn zero_bits(self, nonce: WorkNonce) -> u32 {
+        high_u64(self.attempt(nonce).as_bytes()).leading_zeros()
+    }
+
+    fn attempt(self, nonce: WorkNonce) -> Hash {
+        let mut hash = [[0; Hash::BYTES]];
+        hash_pairs(Domain::WorkPuzzle, &[hash_input(self, nonce)], &mut hash);
+        Hash::new(hash[0])
     }
 }
 
@@ -92,23 +92,9 @@ pub struct Puzzle {
 }
 
 impl Puzzle {
-    pub(crate) const fn new(seed: Seed, target: Target) -> Self {
+    /// Creates a puzzle.
+    pub const fn new(seed: Seed, target: Target) -> Self {
         Self { seed, target }
-    }
-
-    /// Returns the puzzle of a transaction, for networks that require work. The sender
-    /// solves it before signing the body, because the signature covers the solution
-    /// (`TransactionBody::work`). The work expires with the body (`valid_until`) and
-    /// counts once, because the nonce of the sender does.
-    pub fn of_transaction(epoch: EpochNonce, body: &TransactionBody, target: Target) -> Self {
-        let mut hasher = Domain::WorkSeed.hasher();
-        hasher
-            .update(b"transaction")
-            .update(body.genesis.get().as_bytes())
-            .update(epoch.0.as_bytes())
-            .update(&target.to_bytes())
-            .update(Subject::of_body(body).0.as_bytes());
-        Self::new(Seed(hasher.finish()), target)
     }
 
     pub(crate) fn of_request(parts: &RequestParts<'_>) -> Self {
@@ -135,13 +121,7 @@ impl Puzzle {
 
     /// Verifies a solution with one compression.
     pub fn check(&self, nonce: WorkNonce) -> Result<(), NotEnoughWork> {
-        let mut hash = [[0; Hash::BYTES]];
-        hash_pairs(
-            Domain::WorkPuzzle,
-            &[hash_input(self.seed, nonce)],
-            &mut hash,
-        );
-        let (found, target) = (Hash::new(hash[0]), self.target);
+        let (found, target) = (self.seed.attempt(nonce), self.target);
         if target.accepts(&found) {
             Ok(())
         } else {
@@ -198,14 +178,16 @@ mod tests {
         }
     }
 
-    fn puzzle(body: &TransactionBody, epoch: u8) -> Puzzle {
-        let epoch = EpochNonce::new(Hash::new([epoch; 32]));
-        Puzzle::of_transaction(epoch, body, Target::from_zero_bits(8).unwrap())
+    fn puzzle(body: &TransactionBody) -> Puzzle {
+        Puzzle::new(
+            Seed::of_transaction(body),
+            Target::from_zero_bits(8).unwrap(),
+        )
     }
 
     #[test]
     fn attempt_is_one_blake3_block_of_seed_and_nonce() {
-        let puzzle = puzzle(&body(), 9);
+        let puzzle = puzzle(&body());
         let mut block = puzzle.seed().get().as_bytes().to_vec();
         block.extend_from_slice(&7u64.to_le_bytes());
         block.resize(64, 0);
@@ -219,21 +201,21 @@ mod tests {
     #[test]
     fn solution_stays_valid_in_the_transaction_body() {
         let mut body = body();
-        let asked = puzzle(&body, 9);
+        let asked = puzzle(&body);
         let mut search = Search::new(asked, WorkNonce::new(0));
         let Progress::Found(nonce) = search.run(StepCount::new(1000)) else {
             panic!("1 in 256 attempts is a solution");
         };
         body.work = Some(nonce);
-        assert_eq!(puzzle(&body, 9), asked);
+        assert_eq!(puzzle(&body), asked);
         assert_eq!(asked.check(nonce), Ok(()));
+        assert!(asked.seed().zero_bits(nonce) >= 8);
     }
 
     #[test]
-    fn puzzle_depends_on_transaction_and_epoch() {
+    fn puzzle_depends_on_the_transaction() {
         let (one, mut other) = (body(), body());
         other.nonce = Nonce::new(4);
-        assert_ne!(puzzle(&one, 9).seed(), puzzle(&other, 9).seed());
-        assert_ne!(puzzle(&one, 9).seed(), puzzle(&one, 8).seed());
+        assert_ne!(puzzle(&one).seed(), puzzle(&other).seed());
     }
 }

@@ -94,7 +94,7 @@ fn first_below(hashes: &[RawHash], puzzle: &Puzzle) -> Option<usize> {
         .position(|hash| high_u64(hash) <= last_head && puzzle.target.accepts(&Hash::new(*hash)))
 }
 
-fn high_u64(number: &RawHash) -> u64 {
+pub(crate) fn high_u64(number: &RawHash) -> u64 {
     let head = number.first_chunk();
     u64::from_be_bytes(*head.expect("a hash has more than eight bytes"))
 }

@@ -9,7 +9,7 @@ use pyralog_primitives::ByteCount;
 const TICK: Duration = Duration::from_millis(10);
 
 /// Returns the CPU time of a process, on all cores.
-pub(super) fn cpu_time(pid: u32) -> Option<Duration> {
+pub fn cpu_time(pid: u32) -> Option<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let ticks = u32::try_from(ticks(&stat)?).ok()?;
     TICK.checked_mul(ticks)
@@ -26,7 +26,7 @@ fn ticks(stat: &str) -> Option<u64> {
 }
 
 /// Returns the peak memory of a process.
-pub(super) fn peak_memory(pid: u32) -> Option<ByteCount> {
+pub fn peak_memory(pid: u32) -> Option<ByteCount> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;

@@ -537,7 +537,8 @@ fn action_above_compute_limit_fails() {
 fn codes_and_reasons_match_specification() {
     let page = concat!(
         include_str!("../../../docs/src/spec/execution.md"),
-        include_str!("../../../docs/src/spec/membership.md")
+        include_str!("../../../docs/src/spec/membership.md"),
+        include_str!("../../../docs/src/spec/proofs.md")
     );
     for error in ActionError::ALL {
         let row = format!("| {} | `{}` |", error.code(), error.reason());

@@ -149,7 +149,7 @@ fn invalid_arguments_are_reported_before_any_request() {
         ),
         (
             "tx put a k v --from dev-0 --timeout 30",
-            "such as 500ms, 30s, 5m or 1h",
+            "the unit ms, s, m or h",
         ),
         ("tx put a k v --from dev-0 --provable", "--wait"),
         (

@@ -134,8 +134,8 @@ settings! {
             at_least(100, "a single expensive request always exceeds the limit")
                 .at_most(1_000_000_000, "the limit has no effect; use 0 for unlimited")
                 .or_zero();
-        /// Difficulty of client puzzles in leading zero bits, such as 22; 0 disables them.
-        /// Above `free_rate`, clients must solve puzzles to be served.
+        /// Difficulty of client puzzles in leading zero bits, such as 22; 0 disables
+        /// them. Above `free_rate`, clients must solve puzzles to be served.
         puzzle_bits: u32 = "0",
             at_least(8, "a solution costs less than the request that submits it")
                 .at_most(26, "clients reject the puzzle")

@@ -266,11 +266,16 @@ mod tests {
 
     #[test]
     fn text_of_a_cell_is_bounded_by_its_length() {
-        for (type_name, short, long) in [
-            ("numeric[]", "{1,20}", "{1e131071}"),
-            ("jsonb", "[1, 20]", "[1e131071]"),
+        let numerics = ColumnType::Array(ElementType::new(ColumnType::Numeric(None)).unwrap());
+        for (type_name, column_type, short, long) in [
+            ("numeric[]", numerics, "{1,20}", "{1e131071}"),
+            ("jsonb", ColumnType::Jsonb, "[1, 20]", "[1e131071]"),
         ] {
-            let text = |value| cell_text(type_name, &parse_cell(type_name, value).unwrap());
+            let text = |value| {
+                let mut cell = Vec::new();
+                encode_cell(&column_type.parse(value).unwrap(), &mut cell);
+                cell_text(type_name, &cell)
+            };
             assert_eq!(text(short).as_deref(), Some(short));
             assert_eq!(text(long), None);
         }

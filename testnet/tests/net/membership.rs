@@ -18,6 +18,8 @@ const CHAIN: &str = "dev-stake";
 const INITIAL_COUNT: usize = 4;
 /// Account that sends the load.
 const LOAD_ACCOUNT: usize = 7;
+/// As in [`SETTINGS`].
+const EVIDENCE_AGE_BLOCKS: u64 = 150;
 const SETTINGS: &str = r#"
 empty_block_interval = "50ms"
 timeout_propose = "400ms"
@@ -332,24 +334,35 @@ async fn double_sign(document: &str, nodes: &[Node]) {
     let mut next = node.height().await;
     // A second machine with the same key, and without its signing guard.
     let twin = Node::start(document, Some(2), nodes, &[]).await;
+    let client = node.process.client();
+    let offence = eventually("a block has the evidence", async || {
+        loop {
+            let block = client.block(Some(Height::new(next))).await.ok()?.block;
+            if let Some(evidence) = block.evidence.first() {
+                return Some(evidence.offence());
+            }
+            next += 1;
+        }
+    });
+    let offence = offence.await;
+    node.cli(&format!("evidence save {next} case.json"));
+    // On a slow machine, the evidence may expire before the node sees it again.
+    let report = node.try_cli("evidence report case.json --from dev-6");
+    let is_expired = node.height().await + 1 > offence.height.get() + EVIDENCE_AGE_BLOCKS;
+    let message = String::from_utf8_lossy(&report.stderr).replace('\n', " ");
+    assert!(
+        message.contains("already recorded") || is_expired && message.contains("older than"),
+        "{message}"
+    );
     for node in nodes {
         node.wait_for_status(2, "status tombstoned voting power 0 of")
             .await;
     }
     drop(twin);
-    while !node
-        .try_cli(&format!("evidence save {next} case.json"))
-        .status
-        .success()
-    {
-        next += 1;
-        assert!(next <= node.height().await, "a block has the evidence");
-    }
     assert!(
         node.cli("evidence verify case.json --genesis net.toml")
             .contains(&offender.to_string())
     );
-    node.assert_fails("evidence report case.json --from dev-6", "already recorded");
     node.sandbox
         .write("other.toml", &document.replace("2026-01-01", "2026-01-02"));
     node.assert_fails(

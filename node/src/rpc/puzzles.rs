@@ -55,6 +55,9 @@ const CONNECTION_PRICE: u32 = 2;
 /// Lifetime of a challenge. Too low: it expires during the pause of its connection. Too high: a client
 /// can stockpile solutions for a flood.
 const CHALLENGE_LIFETIME: DurationMs = DurationMs::new(60_000);
+/// Pauses end at multiples of this time, so that one wake-up of a thread serves many connections. Too
+/// low: waking up costs more than the IO. Too high: short pauses become long.
+const PAUSE_GRANULARITY: Duration = Duration::from_millis(40);
 /// Methods with which a client buys credit.
 const FREE_METHODS: [&str; 2] = ["pyralog_workChallenge", "pyralog_submitWork"];
 /// Key of the only bucket of the free budget.
@@ -71,6 +74,7 @@ pub(crate) struct PuzzleGate {
     challenger: Mutex<Challenger>,
     challenge_count: AtomicU64,
     clock: Clock,
+    start: Instant,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -101,6 +105,7 @@ impl PuzzleGate {
             challenger: Mutex::new(challenger),
             challenge_count: AtomicU64::new(0),
             clock,
+            start: Instant::now(),
         })))
     }
 
@@ -121,6 +126,12 @@ impl PuzzleGate {
             pauses.pop_first();
         }
         pauses
+    }
+
+    /// Rounds the end of a pause up to a multiple of [`PAUSE_GRANULARITY`].
+    fn round_up(&self, end: Instant) -> Instant {
+        let nanos = end.duration_since(self.start).as_nanos();
+        self.start + Duration::from_nanos_u128(nanos.next_multiple_of(PAUSE_GRANULARITY.as_nanos()))
     }
 
     /// Returns the time for challenges, which must not jump with the wall clock.
@@ -244,7 +255,9 @@ impl Meter {
         pauses.remove(&(state.paused_until, self.source));
         let units = u64::from(price) * (pauses.len() as u64 + 1);
         let pause = Duration::from_secs(units) / self.gate.free_rate;
-        state.paused_until = state.paused_until.max(Instant::now()) + pause;
+        state.paused_until = self
+            .gate
+            .round_up(state.paused_until.max(Instant::now()) + pause);
         pauses.insert((state.paused_until, self.source));
     }
 

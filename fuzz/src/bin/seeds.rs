@@ -21,7 +21,6 @@ use pyralog_primitives::{
 use pyralog_swarm::{Hello, ValidatorProof};
 use pyralog_sync::{FinalBlock, FinalBlocks, RequestId};
 use pyralog_tx_gossip::{BatchId, TxMessage};
-use pyralog_zk::groth16::PublicInput;
 use pyralog_zk::stark::append::{self, LogHead};
 use pyralog_zk::stark::linkage;
 use pyralog_zk::stark::{Inclusion, TreeDigest, compute_root, prove};

@@ -1,10 +1,10 @@
 //! Shielded transactions in the mempool.
 //!
-//! One-time keys bypass the limits per sender, so the mempool admits one transaction per nullifier,
-//! first seen. Only a transaction with the same sender and nonce can replace it.
+//! The mempool admits the first transaction for each nullifier, because per-sender limits do not bind
+//! ephemeral keys. Only a transaction with the same sender and nonce can replace it.
 //!
-//! Invariant: a block can include any single pending shielded transaction. One that it could not
-//! would take the place of others among the candidates, and pay nothing.
+//! Invariant: a block can include any single pending shielded transaction. An invalid candidate
+//! would displace valid ones and pay no fee.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

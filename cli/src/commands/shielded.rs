@@ -517,7 +517,7 @@ fn spend(
 
     let transaction = body.sign(&key).map_err(SendError::Sign)?;
     submit_and_print(&node, transaction, options, context).map_err(|error| match error {
-        // These say that the transaction has no effect, which only the node vouches for.
+        // These errors are unverified claims of the node: the transaction may be final anyway.
         CliError::Send(ref cause)
             if matches!(**cause, SendError::Rejected(_) | SendError::NotIncluded(_)) =>
         {

@@ -197,7 +197,7 @@ pub(super) struct Meter {
     gate: Arc<PuzzleGate>,
     source: Source,
     permit: Arc<ConnectionPermit>,
-    /// Locked before the locks of the gate.
+    /// Lock order: this mutex, then those of the gate.
     state: Mutex<MeterState>,
     credit_added: Notify,
 }

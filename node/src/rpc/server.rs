@@ -242,7 +242,7 @@ fn start_connection(
     let of_address = shared.addresses.get(address.ip()).try_acquire_owned();
     let Ok(of_address) = of_address else {
         metrics.count_shed("connections");
-        // Under a flood, closing the socket is all that the server can afford.
+        // If the free budget is exhausted, close the socket without a response.
         let gate = shared.puzzles.as_deref();
         if gate.is_none_or(PuzzleGate::try_charge_rejection) {
             tokio::spawn(reject_connection(stream, permit));

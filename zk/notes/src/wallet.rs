@@ -127,7 +127,7 @@ pub enum SpendError {
         needed: Amount,
         /// Sum of the two largest notes.
         found: Amount,
-        /// That sum minus the fee.
+        /// Amount left after merging them: `found` minus the fee.
         mergeable: Amount,
     },
     /// The address of the receiver is invalid.

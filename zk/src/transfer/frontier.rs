@@ -57,7 +57,7 @@ pub struct InnerNode {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Frontier {
     count: u64,
-    /// One for each set bit of `count`, the largest subtree first.
+    /// Subtree roots for the set bits of `count`, largest first.
     peaks: Vec<Fr>,
 }
 

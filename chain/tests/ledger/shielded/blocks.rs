@@ -236,7 +236,7 @@ fn block_with_a_proof_for_other_public_inputs_is_invalid() {
         };
     });
     assert_eq!(validate(&[], &[&cheap]), Err(InvalidBlock::ShieldedProof));
-    // One forgery in a batch.
+    // A single forged proof invalidates the batch.
     let copy = changed(transfer, RIVAL_KEY, |_, action| {
         action.nullifiers = [1, 2].map(|byte| FieldElement::new([byte; 32]));
     });

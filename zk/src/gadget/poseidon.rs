@@ -17,6 +17,8 @@ pub(crate) struct PoseidonGadget {
     /// State elements before the inputs: the capacity, and the tag of the purpose.
     prefix: Vec<Fr>,
     parameters: PoseidonParameters<Fr>,
+    /// Rows of the MDS matrix, as constants.
+    mds: Vec<Vec<FrVar>>,
 }
 
 impl PoseidonGadget {
@@ -31,10 +33,12 @@ impl PoseidonGadget {
 
     fn of(before: Vec<Fr>, inputs: usize) -> Self {
         let width = u8::try_from(before.len() + inputs).expect("hashes have few inputs");
-        let parameters = get_poseidon_parameters(width);
+        let parameters = get_poseidon_parameters(width).expect("widths up to 13 have parameters");
+        let constants = |row: &Vec<Fr>| row.iter().copied().map(FrVar::constant).collect();
         Self {
             prefix: before,
-            parameters: parameters.expect("widths up to 13 have parameters"),
+            mds: parameters.mds.iter().map(constants).collect(),
+            parameters,
         }
     }
 
@@ -55,18 +59,18 @@ impl PoseidonGadget {
             for element in &mut state[..powers] {
                 *element = fifth_power(element)?;
             }
-            state = self.mix(&state);
+            state = self.mix(&state)?;
         }
         Ok(state.swap_remove(0))
     }
 
-    fn mix(&self, state: &[FrVar]) -> Vec<FrVar> {
-        let product = |row: &Vec<Fr>| {
-            let terms = row.iter().zip(state);
-            let terms = terms.map(|(factor, element)| element * *factor);
-            terms.fold(FrVar::constant(Fr::ZERO), |sum, term| sum + term)
-        };
-        self.parameters.mds.iter().map(product).collect()
+    /// Multiplies by the MDS matrix. One linear combination for each row keeps synthesis fast: each is
+    /// inlined separately, with up to 60 terms.
+    fn mix(&self, state: &[FrVar]) -> Result<Vec<FrVar>, SynthesisError> {
+        self.mds
+            .iter()
+            .map(|row| FrVar::inner_product(row, state))
+            .collect()
     }
 }
 

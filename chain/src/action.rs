@@ -1,6 +1,7 @@
 //! Executes actions against the state.
 
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::merkle::{Extension, Peaks};
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::{
@@ -8,13 +9,13 @@ use pyralog_primitives::state::{
 };
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
-use pyralog_primitives::{Address, Amount, Hash, Height, LeafIndex, TimestampMs};
+use pyralog_primitives::{Address, Amount, DurationMs, Hash, Height, LeafIndex, TimestampMs};
 
 use crate::action_error::{ActionError, ActionFailure};
 use crate::events;
 use crate::fees::expect_within_supply;
 use crate::membership::MembershipExecutor;
-use crate::overlay::{Overlay, StateReader};
+use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
 use crate::shielded;
 
@@ -56,32 +57,28 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             }
             Action::Shielded(action) => self.run_shielded(action),
             Action::VerifyProof { statement, proof } => self.verify_proof(*statement, proof),
+            Action::Rollup { rollup, action } => self.run_rollup(rollup, action),
+            Action::Auction { auction, action } => self.run_auction(auction, action),
+            Action::Storage { journal, action } => self.run_storage(journal, action),
+            Action::AppendBatch {
+                log,
+                statement,
+                proof,
+            } => self.append_batch(log, *statement, proof),
         }
     }
 
     /// Runs an action that has passed [`shielded::check`]. Only shielding can fail.
     fn run_shielded(&mut self, action: &ShieldedAction) -> Result<Event, ActionFailure<R::Error>> {
         match action.kind {
-            ShieldedKind::Shield { amount } => {
-                let left = self.account.balance.checked_sub(amount);
-                self.account.balance = left.ok_or(ActionError::BalanceTooLow)?;
-            }
+            ShieldedKind::Shield { amount } => self.debit(amount)?,
             ShieldedKind::Transfer => {}
-            ShieldedKind::Unshield { to, amount } if to == self.sender => {
-                self.account.balance =
-                    expect_within_supply(self.account.balance.checked_add(amount));
-            }
-            ShieldedKind::Unshield { to, amount } => {
-                let mut receiver = self.state.account(to)?;
-                receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
-                self.state.put_account(to, &receiver);
-            }
+            ShieldedKind::Unshield { to, amount } => self.credit(to, amount)?,
         }
         if action.deposit > Amount::ZERO {
             if !matches!(action.kind, ShieldedKind::Shield { .. }) {
                 // The notes pay it, through the account of the sender.
-                self.account.balance =
-                    expect_within_supply(self.account.balance.checked_add(action.deposit));
+                self.credit(self.sender, action.deposit)?;
             }
             self.with_membership(|executor, sender| {
                 executor.charge_deposit(sender, action.deposit)
@@ -96,17 +93,62 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         statement: StatementId,
         proof: &ProofWithInputs,
     ) -> Result<Event, ActionFailure<R::Error>> {
-        let registered = self.rules.statements.get(statement);
-        let registered = registered.ok_or(ActionError::UnknownStatement)?;
+        let registered = self.rules.statements.require(statement)?;
         let digest = proof.claim_digest(statement);
         let key = StateKey::VerifiedClaim { digest };
         if self.state.get(&key)?.is_some() {
             return Err(ActionError::AlreadyVerified.into());
         }
         registered.verify(proof)?;
-        self.charge_if_new(&key)?;
-        self.state.put(key, &self.height);
+        self.put_with_deposit(key, &{ self.height })?;
         Ok(events::verify_proof(statement, digest))
+    }
+
+    /// Takes tokens from the sender.
+    pub(crate) fn debit(&mut self, amount: Amount) -> Result<(), ActionError> {
+        let left = self.account.balance.checked_sub(amount);
+        self.account.balance = left.ok_or(ActionError::BalanceTooLow)?;
+        Ok(())
+    }
+
+    /// Pays out tokens that the chain has held. Charges no state deposit.
+    pub(crate) fn credit(
+        &mut self,
+        to: Address,
+        amount: Amount,
+    ) -> Result<(), StateError<R::Error>> {
+        if to == self.sender {
+            self.account.balance = expect_within_supply(self.account.balance.checked_add(amount));
+        } else if amount > Amount::ZERO {
+            let mut receiver = self.state.account(to)?;
+            receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
+            self.state.put_account(to, &receiver);
+        }
+        Ok(())
+    }
+
+    /// Writes a value, and charges the state deposit if its key is new.
+    pub(crate) fn put_with_deposit(
+        &mut self,
+        key: StateKey,
+        value: &impl Canonical,
+    ) -> Result<(), ActionFailure<R::Error>> {
+        self.charge_if_new(&key)?;
+        self.state.put(key, value);
+        Ok(())
+    }
+
+    /// Removes a key that exists, and refunds its state deposit to the sender.
+    pub(crate) fn remove_with_refund(
+        &mut self,
+        key: StateKey,
+    ) -> Result<(), ActionFailure<R::Error>> {
+        self.state.set(key, None);
+        let deposit = self.rules.config.state_deposit();
+        if deposit > Amount::ZERO {
+            self.with_membership(|executor, sender| Ok(executor.refund_deposit(sender, deposit)?))?;
+        }
+        Ok(())
     }
 
     /// Runs a function that may change any account, including that of the sender.
@@ -181,11 +223,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         {
             return Err(ActionError::UnknownKey.into());
         }
-        self.state.set(entry, None);
-        let deposit = self.rules.config.state_deposit();
-        if deposit > Amount::ZERO {
-            self.with_membership(|executor, sender| Ok(executor.refund_deposit(sender, deposit)?))?;
-        }
+        self.remove_with_refund(entry)?;
         Ok(events::delete(namespace, key))
     }
 
@@ -287,7 +325,10 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         Ok(events::set_keeper(journal, keeper))
     }
 
-    fn journal(&self, journal: &Name) -> Result<(StateKey, JournalState), ActionFailure<R::Error>> {
+    pub(crate) fn journal(
+        &self,
+        journal: &Name,
+    ) -> Result<(StateKey, JournalState), ActionFailure<R::Error>> {
         let key = journal_key(journal);
         let state = self.state.read::<JournalState>(&key)?;
         Ok((key, state.ok_or(ActionError::UnknownJournal)?))
@@ -307,6 +348,17 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         self.state.put(key, &state);
         Ok(events::notarize(digest))
     }
+}
+
+/// Checks a period that a sender chooses. Too short: nobody can act within it. Too long: tokens stay locked.
+pub(crate) fn check_period(period: DurationMs) -> Result<(), ActionError> {
+    let is_valid = (1_000..=30 * 24 * 3_600_000).contains(&period.get());
+    is_valid.then_some(()).ok_or(ActionError::InvalidPeriod)
+}
+
+/// Returns the end of a period.
+pub(crate) fn period_end(start: TimestampMs, period: DurationMs) -> TimestampMs {
+    TimestampMs::new(start.get().saturating_add(period.get()))
 }
 
 fn entry_key(namespace: &Name, key: &Key) -> StateKey {

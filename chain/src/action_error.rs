@@ -159,6 +159,62 @@ action_errors! {
         "the verifying key is malformed, degenerate, or has the wrong number of inputs",
     62 DevelopmentKey "development_key"
         "anybody can forge proofs for this development key; only chains whose id begins with dev- accept it",
+    63 UnknownRollup "unknown_rollup"
+        "the rollup does not exist",
+    64 RollupExists "rollup_exists"
+        "a rollup with this name already exists",
+    65 WrongStatementKind "wrong_statement_kind"
+        "the statement is of the wrong kind for this action",
+    66 InvalidPeriod "invalid_period"
+        "a period must be from 1 second to 30 days; a reveal period at least 1 hour, except on development networks",
+    67 LimitsTooLow "limits_too_low"
+        "a full batch of this rollup would exceed transaction_bytes_max or block_compute_max",
+    68 NoRollupAccount "no_rollup_account"
+        "the account is not registered in the rollup",
+    69 RollupAccountExists "rollup_account_exists"
+        "the account is already registered in the rollup",
+    70 InvalidRollupKey "invalid_rollup_key"
+        "the key is malformed or weak, or belongs to the other proof system",
+    71 RollupFull "rollup_full"
+        "the rollup has reached its limit of accounts or of tokens",
+    72 WrongBatchIndex "wrong_batch_index"
+        "the batch is not the next one of the rollup",
+    73 NotSequencer "not_sequencer"
+        "only the sequencer may submit this batch; other accounts may submit only batches of requests, and only while a request is overdue",
+    74 RequestMismatch "request_mismatch"
+        "the deposits and forced withdrawals of the batch are not the oldest pending requests",
+    75 RequestOverdue "request_overdue"
+        "the batch omits an overdue request",
+    76 InvalidBatch "invalid_batch"
+        "the batch is empty or exceeds the capacity, or an amount, fee, nonce or account id is out of range",
+    77 InvalidRollupSignature "invalid_rollup_signature"
+        "a transaction of the batch has no valid signature",
+    78 UnknownAuction "unknown_auction"
+        "the auction does not exist",
+    79 AuctionExists "auction_exists"
+        "an auction with this name already exists",
+    80 InvalidCollateral "invalid_collateral"
+        "the collateral must be at least the reserve, and below 2^64 units",
+    81 WrongAuctionPhase "wrong_auction_phase"
+        "the action is not allowed in the current phase of the auction, or no bid is revealed",
+    82 BidExists "bid_exists"
+        "the account has already bid",
+    83 NoBid "no_bid"
+        "the account has no sealed bid in this auction",
+    84 BidNotHighest "bid_not_highest"
+        "the bid is not above the highest revealed one",
+    85 BoundAbovePrice "bound_above_price"
+        "no revealed bid is as high as the bound",
+    86 EmptyJournal "empty_journal"
+        "the journal has no entries",
+    87 NoChallenge "no_challenge"
+        "the auditor has no open challenge for this journal",
+    88 InvalidOpening "invalid_opening"
+        "the response does not open the sampled entries",
+    89 ForeignLog "foreign_log"
+        "the log belongs to another account",
+    90 LogHeadMismatch "log_head_mismatch"
+        "the batch does not begin at the head of the log",
 }
 
 impl ActionError {

@@ -7,10 +7,14 @@
 
 use pyralog_primitives::action::Action;
 use pyralog_primitives::governance::{GovernanceAction, ProposalContent};
+use pyralog_primitives::rollup::{RollupAction, RollupProof};
+use pyralog_primitives::storage::StorageAction;
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::zk::ProofWithInputs;
 use pyralog_primitives::{Compute, Hash};
 use pyralog_zk::groth16::verify_compute;
+use pyralog_zk::rollup::{self, RollupSystem};
+use pyralog_zk::sealed_bid;
 use pyralog_zk::stark::{AirId, OptionsId, air_compute};
 
 /// Cost of reading and writing the sender's account, and of the receipt. Too low: blocks
@@ -33,6 +37,12 @@ const MEMBERSHIP_COST: u64 = 400_000;
 const SHIELDED_COST: u64 = 1_200_000;
 /// Cost of validating the largest verifying key, and of preparing it.
 const VERIFYING_KEY_COST: u64 = 6_000_000;
+/// Cost of hashing an empty account tree, or of validating the key of a rollup account.
+const ROLLUP_REGISTRATION_COST: u64 = 2_000_000;
+/// Cost of an operation of a rollup: its signature or its Poseidon hash, its accounts, and its storage.
+const ROLLUP_OPERATION_COST: u64 = 150_000;
+/// Cost of hashing a byte of a storage response.
+const HASHED_BYTE_COST: u64 = 4;
 
 /// Base cost of a transaction, before its first action.
 pub const TRANSACTION_COMPUTE: Compute = Compute::new(TRANSACTION_COST);
@@ -50,7 +60,32 @@ pub fn action_compute(action: &Action) -> Compute {
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => WRITE_COST,
         Action::Shielded(_) => SHIELDED_COST,
-        Action::VerifyProof { proof, .. } => WRITE_COST + proof_compute(proof).get(),
+        Action::VerifyProof { proof, .. } | Action::AppendBatch { proof, .. } => {
+            WRITE_COST + proof_compute(proof).get()
+        }
+        Action::Rollup { action, .. } => match &**action {
+            RollupAction::Create { .. } | RollupAction::Register { .. } => ROLLUP_REGISTRATION_COST,
+            RollupAction::Deposit { .. } | RollupAction::ForceWithdrawal => 3 * WRITE_COST,
+            RollupAction::SubmitBatch(batch) => match batch.proof {
+                RollupProof::Snark(_) => batch_cost(RollupSystem::Snark, batch.operations.len()),
+                RollupProof::Stark { .. } => {
+                    batch_cost(RollupSystem::Stark, batch.operations.len())
+                }
+            },
+        },
+        Action::Auction { action, .. } if action.has_proof() => {
+            3 * WRITE_COST + verify_compute(sealed_bid::INPUT_COUNT).get()
+        }
+        Action::Auction { .. } => 3 * WRITE_COST,
+        Action::Storage { action, .. } => match &**action {
+            StorageAction::Challenge { .. } => APPEND_COST,
+            StorageAction::Respond { openings, .. } => {
+                let bytes = openings.iter().map(|opening| {
+                    opening.entry.len() + (2 + opening.proof.path.len()) * 2 * Hash::BYTES
+                });
+                APPEND_COST + HASHED_BYTE_COST * bytes.sum::<usize>() as u64
+            }
+        },
         Action::Governance(GovernanceAction::SubmitProposal { content, .. })
             if matches!(**content, ProposalContent::RegisterStatement { .. }) =>
         {
@@ -60,6 +95,23 @@ pub fn action_compute(action: &Action) -> Compute {
             MEMBERSHIP_COST
         }
     })
+}
+
+fn batch_cost(system: RollupSystem, operation_count: usize) -> u64 {
+    let (proof, operation_count) = match system {
+        // The verifier also hashes the padding.
+        RollupSystem::Snark => (verify_compute(rollup::INPUT_COUNT), system.batch_capacity()),
+        RollupSystem::Stark => (
+            air_compute(AirId::RollupBatch, OptionsId::Standard),
+            operation_count,
+        ),
+    };
+    proof.get() + ROLLUP_OPERATION_COST * operation_count as u64
+}
+
+/// Returns the cost of a transaction with a full batch of a rollup.
+pub(crate) fn full_batch_compute(system: RollupSystem) -> Compute {
+    Compute::new(TRANSACTION_COST + batch_cost(system, system.batch_capacity()))
 }
 
 fn proof_compute(proof: &ProofWithInputs) -> Compute {

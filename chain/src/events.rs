@@ -8,9 +8,13 @@ use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::state::JournalState;
 use pyralog_primitives::zk::{ShieldedKind, StatementId};
-use pyralog_primitives::{Address, Amount, Hash, LeafIndex, ProposalId};
+use pyralog_primitives::{
+    Address, Amount, Hash, LeafCount, LeafIndex, ProposalId, RollupAccountId,
+};
 
+const ACCOUNT: Name = Name::from_static("account");
 const AMOUNT: Name = Name::from_static("amount");
+const AUCTION: Name = Name::from_static("auction");
 const COUNT: Name = Name::from_static("count");
 const DIGEST: Name = Name::from_static("digest");
 const FROM: Name = Name::from_static("from");
@@ -18,10 +22,12 @@ const INDEX: Name = Name::from_static("index");
 const JOURNAL: Name = Name::from_static("journal");
 const KEEPER: Name = Name::from_static("keeper");
 const KEY: Name = Name::from_static("key");
+const LOG: Name = Name::from_static("log");
 const NAMESPACE: Name = Name::from_static("namespace");
 const OWNER: Name = Name::from_static("owner");
 const OPTION: Name = Name::from_static("option");
 const PROPOSAL: Name = Name::from_static("proposal");
+const ROLLUP: Name = Name::from_static("rollup");
 const ROOT: Name = Name::from_static("root");
 const STATEMENT: Name = Name::from_static("statement");
 const TO: Name = Name::from_static("to");
@@ -141,6 +147,68 @@ pub(crate) fn shielded(from: Address, kind: ShieldedKind, index: LeafIndex) -> E
 pub(crate) fn verify_proof(statement: StatementId, digest: Hash) -> Event {
     let attributes = vec![attribute(STATEMENT, &statement), attribute(DIGEST, &digest)];
     event(Name::from_static("verify_proof"), attributes)
+}
+
+pub(crate) fn create_rollup(rollup: &Name, sequencer: Address) -> Event {
+    let attributes = vec![attribute(ROLLUP, rollup), attribute(FROM, &sequencer)];
+    event(Name::from_static("create_rollup"), attributes)
+}
+
+/// Returns the event of an action that concerns an account of a rollup, and may move tokens.
+pub(crate) fn rollup_account(
+    name: &'static str,
+    rollup: &Name,
+    from: Address,
+    account: RollupAccountId,
+    amount: Option<Amount>,
+) -> Event {
+    let mut attributes = vec![
+        attribute(ROLLUP, rollup),
+        attribute(FROM, &from),
+        attribute(ACCOUNT, &account),
+    ];
+    attributes.extend(amount.map(|amount| attribute(AMOUNT, &amount)));
+    event(Name::from_static(name), attributes)
+}
+
+pub(crate) fn rollup_batch(rollup: &Name, index: LeafIndex, root: Hash) -> Event {
+    let attributes = vec![
+        attribute(ROLLUP, rollup),
+        attribute(INDEX, &index),
+        attribute(ROOT, &root),
+    ];
+    event(Name::from_static("rollup_batch"), attributes)
+}
+
+/// Returns the event of an action in an auction.
+pub(crate) fn auction(
+    name: &'static str,
+    auction: &Name,
+    from: Address,
+    amount: Option<Amount>,
+) -> Event {
+    let mut attributes = vec![attribute(AUCTION, auction), attribute(FROM, &from)];
+    attributes.extend(amount.map(|amount| attribute(AMOUNT, &amount)));
+    event(Name::from_static(name), attributes)
+}
+
+/// Returns the event of a storage challenge, or of its response.
+pub(crate) fn storage(name: &'static str, journal: &Name, from: Address, to: Address) -> Event {
+    let attributes = vec![
+        attribute(JOURNAL, journal),
+        attribute(FROM, &from),
+        attribute(TO, &to),
+    ];
+    event(Name::from_static(name), attributes)
+}
+
+pub(crate) fn append_batch(log: &Name, count: LeafCount, digest: Hash) -> Event {
+    let attributes = vec![
+        attribute(LOG, log),
+        attribute(COUNT, &count),
+        attribute(DIGEST, &digest),
+    ];
+    event(Name::from_static("append_batch"), attributes)
 }
 
 fn entry(namespace: &Name, key: &Key) -> Vec<Attribute> {

@@ -7,6 +7,7 @@
 mod action;
 mod action_error;
 mod application;
+pub mod auction;
 mod body;
 mod compute;
 mod config;
@@ -24,10 +25,13 @@ mod missed_blocks;
 mod overlay;
 mod proofs;
 mod proposal;
+pub mod rollup;
 mod rules;
 pub mod shielded;
 mod statements;
+pub mod storage;
 mod tip;
+pub mod verified_log;
 mod write_size;
 
 pub use action_error::ActionError;

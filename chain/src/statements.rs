@@ -5,8 +5,8 @@
 //!   the height, and a node can verify it before the block;
 //! - every key has passed the checks of [`VerifyingKey::decode`] for this network.
 //!
-//! Development networks start with the statements 1 to 6, which are not in their state. Anybody can
-//! forge proofs for the first three. Other networks start with none.
+//! Development networks start with the statements 1 to 9, which are not in their state. Anybody can
+//! forge proofs for those with a key. Other networks start with none.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,11 +18,12 @@ use pyralog_primitives::Hash;
 use pyralog_primitives::codec::{Bytes, Canonical, List};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::{StateValue, WriteSet};
-use pyralog_primitives::zk::{ProofWithInputs, Relation, StatementId};
+use pyralog_primitives::zk::{Groth16Proof, ProofWithInputs, Relation, StatementId};
 use pyralog_zk::groth16::{
     Groth16Error, KeyError, KeyHash, Proof, PublicInput, UNSAFE_CHAIN_PREFIX, VerifyingKey,
     development_keys,
 };
+use pyralog_zk::rollup::{self, RollupSystem};
 use pyralog_zk::stark::{AirId, OptionsId, StarkClaim};
 use pyralog_zk::statement::{STATEMENT_COUNT_MAX, Statement, System};
 use serde::Serialize;
@@ -36,7 +37,7 @@ const TRANSFER_INPUT_COUNT: usize = 7;
 static DEVELOPMENT: LazyLock<Arc<StatementRegistry>> = LazyLock::new(|| {
     let keys =
         development_keys().map(|key| Bytes::new(key).expect("development keys fit KEY_BYTES_MAX"));
-    let [transfer, bid, quorum] = keys;
+    let [transfer, bid, quorum, rollup, range] = keys;
     let relations = [
         Relation::ShieldedTransfer { key: transfer },
         Relation::Groth16 { key: bid },
@@ -44,6 +45,9 @@ static DEVELOPMENT: LazyLock<Arc<StatementRegistry>> = LazyLock::new(|| {
         Relation::MerkleInclusion,
         Relation::AppendBatch,
         Relation::HeaderLinkage,
+        Relation::SnarkRollup { key: rollup },
+        Relation::StarkRollup,
+        Relation::Groth16 { key: range },
     ];
     let mut registry = StatementRegistry {
         is_development: true,
@@ -87,20 +91,40 @@ impl RegisteredStatement {
         self.relation.key().map(|key| KeyHash::of(key).get())
     }
 
+    /// Returns the proof system of the rollups that use the statement, if any can.
+    pub const fn rollup_system(&self) -> Option<RollupSystem> {
+        match self.relation {
+            Relation::SnarkRollup { .. } => Some(RollupSystem::Snark),
+            Relation::StarkRollup => Some(RollupSystem::Stark),
+            _ => None,
+        }
+    }
+
+    /// Verifies a Groth16 proof.
+    pub(crate) fn verify_groth16(
+        &self,
+        proof: &Groth16Proof,
+        inputs: &[PublicInput],
+    ) -> Result<(), ActionError> {
+        let Verifier::Groth16(key) = &self.verifier else {
+            return Err(ActionError::InvalidPublicInputs);
+        };
+        let proof = Proof::decode(proof.as_bytes()).map_err(|_| ActionError::InvalidProof)?;
+        key.verify(&proof, inputs).map_err(|error| match error {
+            Groth16Error::InputCount { .. } => ActionError::InvalidPublicInputs,
+            Groth16Error::InvalidProof => ActionError::InvalidProof,
+        })
+    }
+
     /// Verifies a proof.
     pub(crate) fn verify(&self, proof: &ProofWithInputs) -> Result<(), ActionError> {
         match (&self.verifier, proof) {
-            (Verifier::Groth16(key), ProofWithInputs::Groth16 { inputs, proof }) => {
+            (Verifier::Groth16(_), ProofWithInputs::Groth16 { inputs, proof }) => {
                 let inputs = inputs.iter();
                 let inputs = inputs.map(|input| PublicInput::from_bytes(*input.as_bytes()));
                 let inputs: Result<Vec<_>, _> = inputs.collect();
                 let inputs = inputs.map_err(|_| ActionError::InvalidPublicInputs)?;
-                let proof = Proof::decode(proof.as_bytes());
-                let proof = proof.map_err(|_| ActionError::InvalidProof)?;
-                key.verify(&proof, &inputs).map_err(|error| match error {
-                    Groth16Error::InputCount { .. } => ActionError::InvalidPublicInputs,
-                    Groth16Error::InvalidProof => ActionError::InvalidProof,
-                })
+                self.verify_groth16(proof, &inputs)
             }
             (Verifier::Stark(air), ProofWithInputs::Stark { inputs, proof }) => {
                 let claim = StarkClaim::decode(*air, inputs);
@@ -134,6 +158,16 @@ impl StatementRegistry {
     /// Returns a statement.
     pub fn get(&self, id: StatementId) -> Option<&RegisteredStatement> {
         self.by_id.get(&id).map(Arc::as_ref)
+    }
+
+    /// Reports whether the network is for development.
+    pub(crate) const fn is_development(&self) -> bool {
+        self.is_development
+    }
+
+    /// Returns a statement that an action names.
+    pub(crate) fn require(&self, id: StatementId) -> Result<&RegisteredStatement, ActionError> {
+        self.get(id).ok_or(ActionError::UnknownStatement)
     }
 
     /// Iterates over all statements in the order of their ids.
@@ -210,12 +244,12 @@ impl StatementRegistry {
     ) -> Result<RegisteredStatement, ActionError> {
         let verifier = match &relation {
             Relation::ShieldedTransfer { key } => {
-                let key = self.decode_key(key)?;
-                if key.input_count() != TRANSFER_INPUT_COUNT {
-                    return Err(ActionError::InvalidVerifyingKey);
-                }
-                Verifier::Groth16(key)
+                self.decode_groth16_verifier(key, TRANSFER_INPUT_COUNT)?
             }
+            Relation::SnarkRollup { key } => {
+                self.decode_groth16_verifier(key, rollup::INPUT_COUNT)?
+            }
+            Relation::StarkRollup => Verifier::Stark(AirId::RollupBatch),
             Relation::Groth16 { key } => Verifier::Groth16(self.decode_key(key)?),
             Relation::MerkleInclusion => Verifier::Stark(AirId::MerkleInclusion),
             Relation::AppendBatch => Verifier::Stark(AirId::AppendBatch),
@@ -236,6 +270,19 @@ impl StatementRegistry {
             relation,
             verifier,
         })
+    }
+
+    /// Decodes the key of a circuit with this number of inputs.
+    fn decode_groth16_verifier(
+        &self,
+        bytes: &[u8],
+        input_count: usize,
+    ) -> Result<Verifier, ActionError> {
+        let key = self.decode_key(bytes)?;
+        if key.input_count() != input_count {
+            return Err(ActionError::InvalidVerifyingKey);
+        }
+        Ok(Verifier::Groth16(key))
     }
 
     fn decode_key(&self, bytes: &[u8]) -> Result<Box<VerifyingKey>, ActionError> {

@@ -16,13 +16,18 @@ use pyralog_primitives::{Address, Amount, BadSignature, GenesisHash, Hash, Heigh
 use pyralog_timestamp::CertificateFileError;
 use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
+use crate::commands::auction::AuctionError;
 use crate::commands::evidence::EvidenceFileError;
 use crate::commands::monitor::MonitorError;
+use crate::commands::range::RangeError;
+use crate::commands::rollup::RollupError;
 use crate::commands::shielded::ShieldedError;
+use crate::commands::storage::StorageError;
 use crate::commands::timelock::TimelockError;
 use crate::endpoint::{NodeUrlError, UrlSource};
 use crate::node::NodeError;
 use crate::proof_file_error::ProofFileError;
+use crate::proving_key::ProvingError;
 use crate::sending::SendError;
 use crate::sql::{ServerUrl, ServerUrlError};
 
@@ -269,6 +274,20 @@ pub(crate) enum CliError {
     NoMembership,
     #[error(transparent)]
     Shielded(#[from] ShieldedError),
+    #[error(transparent)]
+    Proving(#[from] ProvingError),
+    #[error(transparent)]
+    Rollup(#[from] RollupError),
+    #[error(transparent)]
+    Auction(#[from] AuctionError),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Range(#[from] RangeError),
+    #[error(
+        "this network has no {0}; `pyralog query statements` lists its statements, and `pyralog gov propose statement` adds one"
+    )]
+    NoStatement(String),
     #[error(transparent)]
     Timelock(#[from] TimelockError),
     #[error("{0}")]

@@ -89,6 +89,12 @@ impl CommandError for CliError {
             | Self::NotFound { .. }
             | Self::NoMembership
             | Self::Shielded(_)
+            | Self::Proving(_)
+            | Self::Rollup(_)
+            | Self::Auction(_)
+            | Self::Storage(_)
+            | Self::Range(_)
+            | Self::NoStatement(_)
             | Self::Timelock(_)
             | Self::TreasuryTooLow { .. }
             | Self::Parameter { .. }

@@ -28,6 +28,7 @@ mod node;
 mod password;
 mod payload;
 mod proof_file_error;
+mod proving_key;
 mod randomness;
 mod sending;
 mod sql;

@@ -39,6 +39,11 @@ pub(crate) enum ProofFileError {
         file: String,
         problem: RowProofError,
     },
+    #[error(
+        "invalid range proof in {file}: it is forged, or was made with another key. {}",
+        Step::Claim.trust_advice()
+    )]
+    InvalidRange { file: String },
     #[error("no valid timestamp from {origin}: {problem}")]
     InvalidTimestamp {
         /// File or URL.
@@ -157,7 +162,7 @@ impl ProofFileError {
                 Step::File
             }
             Self::Invalid { step, .. } => *step,
-            Self::InvalidRow { .. } => Step::Claim,
+            Self::InvalidRow { .. } | Self::InvalidRange { .. } => Step::Claim,
             Self::InvalidTimestamp { .. } => Step::Timestamp,
             Self::InvalidTlogProof { .. } => Step::Witnesses,
         }

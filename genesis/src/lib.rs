@@ -48,6 +48,6 @@ pub use names::{CHAIN_ID_BYTES_MAX, CHAIN_ID_BYTES_MIN, ChainId, NAME_BYTES_MAX,
 pub use parameters::{BLOCK_OVERHEAD_BYTES, Parameters};
 pub use peer::{PEER_BYTES_MAX, PeerAddress};
 pub use problem::Problem;
-pub use quantity::Quantity;
+pub use quantity::{Quantity, format_period, parse_period};
 pub use read::GENESIS_BYTES_MAX;
 pub use time::{format_time, parse_time};

@@ -168,6 +168,11 @@ pub enum Problem {
         /// The planned kind.
         kind: &'static str,
     },
+    /// The consensus kind is that of a rollup.
+    #[error(
+        "a rollup has no genesis document; create it on a running chain with `pyralog rollup create`"
+    )]
+    RollupKind,
     /// The consensus kind does not exist.
     #[error("unknown consensus; use {}", known_kinds())]
     UnknownKind,

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use pyralog_primitives::amount::AmountError;
-use pyralog_primitives::{Amount, BasisPoints};
+use pyralog_primitives::{Amount, BasisPoints, DurationMs};
 
 use crate::problem::Problem;
 
@@ -132,6 +132,19 @@ fn group_digits(digits: &str) -> String {
 /// Parses a duration such as `500ms`, in milliseconds.
 pub(crate) fn parse_duration(text: &str) -> Result<u128, Problem> {
     parse_with_suffix(text, &[("ms", 1), ("s", SECOND)]).ok_or(Problem::DurationForm)
+}
+
+/// Parses a period such as `30s` or `7d`.
+pub fn parse_period(text: &str) -> Result<DurationMs, Problem> {
+    let milliseconds = Unit::Period.parse(text)?.try_into();
+    milliseconds
+        .map(DurationMs::new)
+        .map_err(|_| Problem::PeriodForm)
+}
+
+/// Formats a period in its longest whole unit.
+pub fn format_period(period: DurationMs) -> String {
+    Quantity::new(period.get().into(), Unit::Period).to_string()
 }
 
 /// Parses a size such as `64KiB`, in bytes.

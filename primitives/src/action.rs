@@ -8,12 +8,15 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
+use crate::auction::AuctionAction;
 use crate::codec::{BoundError, Bytes};
 use crate::governance::GovernanceAction;
 use crate::hash::Hash;
 use crate::keys::Address;
 use crate::merkle::Extension;
+use crate::rollup::RollupAction;
 use crate::staking::StakingAction;
+use crate::storage::StorageAction;
 use crate::text::json_as_text;
 use crate::vote::Evidence;
 use crate::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
@@ -114,9 +117,51 @@ pub enum Action {
         /// The proof and its public inputs.
         proof: ProofWithInputs,
     },
+    /// Creates or uses a rollup.
+    Rollup {
+        /// The rollup.
+        rollup: Name,
+        /// The action.
+        action: Box<RollupAction>,
+    },
+    /// Opens a sealed-bid auction, or takes part in one.
+    Auction {
+        /// The auction.
+        auction: Name,
+        /// The action.
+        action: Box<AuctionAction>,
+    },
+    /// Audits the storage of a journal with a keeper.
+    Storage {
+        /// The journal.
+        journal: Name,
+        /// The action.
+        action: Box<StorageAction>,
+    },
+    /// Advances the head of a verified log by the STARK of an append batch. The first sender becomes the
+    /// owner of the log. It must be the only action of its transaction.
+    AppendBatch {
+        /// The log.
+        log: Name,
+        /// Registered statement.
+        statement: StatementId,
+        /// The proof and its public inputs.
+        proof: ProofWithInputs,
+    },
 }
 
 impl Action {
+    /// Reports whether the action has a proof, and so must be the only one of its transaction.
+    pub fn has_proof(&self) -> bool {
+        match self {
+            Self::Shielded(_) | Self::VerifyProof { .. } | Self::AppendBatch { .. } => true,
+            Self::Rollup { action, .. } => matches!(**action, RollupAction::SubmitBatch(_)),
+            Self::Auction { action, .. } => action.has_proof(),
+            Self::Storage { action, .. } => matches!(**action, StorageAction::Respond { .. }),
+            _ => false,
+        }
+    }
+
     /// Returns the amount that the action transfers from the sender, excluding fee and deposits.
     pub const fn transferred_amount(&self) -> Amount {
         match self {
@@ -129,6 +174,10 @@ impl Action {
                 ShieldedKind::Shield { amount } => amount,
                 ShieldedKind::Transfer | ShieldedKind::Unshield { .. } => Amount::ZERO,
             },
+            Self::Rollup { action, .. } => match **action {
+                RollupAction::Deposit { amount } => amount,
+                _ => Amount::ZERO,
+            },
             Self::Put { .. }
             | Self::Delete { .. }
             | Self::Append { .. }
@@ -139,7 +188,10 @@ impl Action {
             | Self::Staking(_)
             | Self::Governance(_)
             | Self::ReportEvidence { .. }
-            | Self::VerifyProof { .. } => Amount::ZERO,
+            | Self::VerifyProof { .. }
+            | Self::Auction { .. }
+            | Self::Storage { .. }
+            | Self::AppendBatch { .. } => Amount::ZERO,
         }
     }
 }

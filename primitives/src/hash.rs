@@ -108,10 +108,22 @@ pub enum Domain {
     WalletSeed,
     /// A link of the hash chain over all shielded actions.
     ShieldedActions,
+    /// The network, rollup and recipient of a rollup transaction.
+    RollupContext,
+    /// The secret key of an account, hashed to the seed of its key in a SNARK rollup.
+    RollupSeed,
+    /// The auction and the bidder of a sealed bid.
+    BidContext,
+    /// The secret key of an account, expanded to the secrets of a sealed bid.
+    BidSecret,
+    /// The salt and the block of a storage challenge, hashed to its seed.
+    StorageSeed,
+    /// The seed of a storage challenge, expanded to its samples.
+    StorageSample,
 }
 
 impl Domain {
-    const ALL: [Self; 40] = [
+    const ALL: [Self; 46] = [
         Self::Address,
         Self::Genesis,
         Self::Parameters,
@@ -152,6 +164,12 @@ impl Domain {
         Self::Claim,
         Self::WalletSeed,
         Self::ShieldedActions,
+        Self::RollupContext,
+        Self::RollupSeed,
+        Self::BidContext,
+        Self::BidSecret,
+        Self::StorageSeed,
+        Self::StorageSample,
     ];
 
     /// Returns the context string for BLAKE3 key derivation.
@@ -197,11 +215,17 @@ impl Domain {
             Self::Claim => "pyralog 2026-12-26 claim v1",
             Self::WalletSeed => "pyralog 2026-12-26 wallet seed v1",
             Self::ShieldedActions => "pyralog 2026-12-26 shielded actions v1",
+            Self::RollupContext => "pyralog 2026-12-26 rollup context v1",
+            Self::RollupSeed => "pyralog 2026-12-26 rollup seed v1",
+            Self::BidContext => "pyralog 2026-12-26 bid context v1",
+            Self::BidSecret => "pyralog 2026-12-26 bid secret v1",
+            Self::StorageSeed => "pyralog 2026-12-26 storage seed v1",
+            Self::StorageSample => "pyralog 2026-12-26 storage sample v1",
         }
     }
 
     /// Returns the key derived from the context string.
-    pub(crate) fn key(self) -> &'static ContextKey {
+    pub fn key(self) -> &'static ContextKey {
         // Cached, because deriving the key costs one compression, as much as hashing a
         // Merkle node.
         static KEYS: LazyLock<[ContextKey; Domain::ALL.len()]> =

@@ -14,6 +14,7 @@
 
 pub mod action;
 pub mod amount;
+pub mod auction;
 mod basis_points;
 pub mod batch;
 pub mod block;
@@ -29,10 +30,12 @@ mod label;
 pub mod merkle;
 mod numbers;
 pub mod receipt;
+pub mod rollup;
 mod sign_bytes;
 pub mod staking;
 pub mod state;
 pub mod state_proof;
+pub mod storage;
 pub mod text;
 pub mod transaction;
 pub mod tree_head;
@@ -53,6 +56,7 @@ pub use keys::{Address, AddressError, BadSignature, PublicKey, SecretKey, Signat
 pub use label::Label;
 pub use numbers::{
     BlockCount, ByteCount, Compute, DurationMs, FailureCode, Height, LeafCount, LeafIndex, Nonce,
-    NumberError, ParameterValue, ProposalId, Round, TimestampMs, VotingPower, WorkNonce,
+    NumberError, ParameterValue, ProposalId, RollupAccountId, Round, TimestampMs, VotingPower,
+    WorkNonce,
 };
 pub use sign_bytes::SignBytes;

@@ -63,6 +63,10 @@ number!(
     Round(u32)
 );
 number!(
+    /// Position of an account in the tree of a rollup.
+    RollupAccountId(u32)
+);
+number!(
     /// Number of earlier transactions of an account.
     Nonce(u64)
 );

@@ -33,6 +33,8 @@ pub(crate) enum Purpose {
     NodeOfValidator,
     /// A server's statement about the record log of its database.
     TreeHead,
+    /// A transaction of a STARK rollup.
+    RollupTransaction,
     /// Any text or file signed by a user.
     Text,
 }
@@ -48,6 +50,7 @@ impl Purpose {
             Self::Registration => b"pyralog validator registration v1\0",
             Self::NodeOfValidator => b"pyralog node of validator v1\0",
             Self::TreeHead => b"pyralog tree head v1\0",
+            Self::RollupTransaction => b"pyralog rollup transaction v1\0",
             Self::Text => b"pyralog text v1\0",
         }
     }

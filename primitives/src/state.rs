@@ -16,7 +16,9 @@ use crate::codec::Canonical;
 use crate::hash::{Domain, Hash};
 use crate::keys::Address;
 use crate::merkle::{NodePosition, Peaks};
-use crate::numbers::{BlockCount, Height, LeafIndex, Nonce, ProposalId, TimestampMs};
+use crate::numbers::{
+    BlockCount, Height, LeafIndex, Nonce, ProposalId, RollupAccountId, TimestampMs,
+};
 use crate::state_proof::STATE_KEY_BYTES_MAX;
 use crate::vote::Offence;
 use crate::zk::{FieldElement, StatementId};
@@ -171,10 +173,75 @@ pub enum StateKey {
         /// The nullifier.
         nullifier: FieldElement,
     },
+    /// A rollup.
+    Rollup {
+        /// Name of the rollup.
+        rollup: Name,
+    },
+    /// Owner and key of a rollup account.
+    RollupAccount {
+        /// The rollup.
+        rollup: Name,
+        /// Id of the account.
+        account: RollupAccountId,
+    },
+    /// The [`RollupAccountId`] of an owner's account in a rollup.
+    RollupAccountId {
+        /// The rollup.
+        rollup: Name,
+        /// Address of the owner.
+        owner: Address,
+    },
+    /// A request to deposit or withdraw.
+    RollupRequest {
+        /// The rollup.
+        rollup: Name,
+        /// Number of earlier requests.
+        index: LeafIndex,
+    },
+    /// A settled batch: its [`crate::rollup::RollupOperations`].
+    RollupBatch {
+        /// The rollup.
+        rollup: Name,
+        /// Number of earlier batches.
+        index: LeafIndex,
+    },
+    /// An auction.
+    Auction {
+        /// Name of the auction.
+        auction: Name,
+    },
+    /// A bid that is neither revealed nor conceded: its commitment, a [`FieldElement`].
+    Bid {
+        /// The auction.
+        auction: Name,
+        /// Address of the bidder.
+        bidder: Address,
+    },
+    /// The latest storage challenge of an auditor.
+    StorageChallenge {
+        /// The journal.
+        journal: Name,
+        /// Address of the auditor.
+        auditor: Address,
+    },
+    /// Owner and head of a verified log.
+    VerifiedLog {
+        /// Name of the log.
+        log: Name,
+    },
 }
 
 impl Canonical for Height {
     const ENCODED_BYTES_MAX: usize = 8;
+}
+
+impl Canonical for RollupAccountId {
+    const ENCODED_BYTES_MAX: usize = 4;
+}
+
+impl Canonical for FieldElement {
+    const ENCODED_BYTES_MAX: usize = Self::BYTES;
 }
 
 impl Canonical for StateKey {
@@ -198,7 +265,16 @@ impl StateKey {
             Self::Namespace { namespace: name }
             | Self::Journal { journal: name }
             | Self::JournalEntry { journal: name, .. }
-            | Self::JournalNode { journal: name, .. } => name.as_str().len(),
+            | Self::JournalNode { journal: name, .. }
+            | Self::Rollup { rollup: name }
+            | Self::RollupAccount { rollup: name, .. }
+            | Self::RollupAccountId { rollup: name, .. }
+            | Self::RollupRequest { rollup: name, .. }
+            | Self::RollupBatch { rollup: name, .. }
+            | Self::Auction { auction: name }
+            | Self::Bid { auction: name, .. }
+            | Self::StorageChallenge { journal: name, .. }
+            | Self::VerifiedLog { log: name } => name.as_str().len(),
             Self::Chain
             | Self::Account { .. }
             | Self::Notarization { .. }

@@ -77,12 +77,12 @@ impl TransactionBody {
 
     /// Checks that there is an action, and that an action with a proof is the only one.
     pub fn check_actions(&self) -> Result<(), TransactionError> {
-        let has_proof =
-            |action: &Action| matches!(action, Action::Shielded(_) | Action::VerifyProof { .. });
         match &*self.actions {
             [] => Err(TransactionError::NoAction),
             [_] => Ok(()),
-            several if several.iter().any(has_proof) => Err(TransactionError::ProofNotAlone),
+            several if several.iter().any(Action::has_proof) => {
+                Err(TransactionError::ProofNotAlone)
+            }
             _ => Ok(()),
         }
     }

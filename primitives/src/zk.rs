@@ -98,6 +98,13 @@ pub enum Relation {
     AppendBatch,
     /// STARK of a chain of headers.
     HeaderLinkage,
+    /// The batch circuit of SNARK rollups.
+    SnarkRollup {
+        /// Groth16 verifying key.
+        key: Bytes<KEY_BYTES_MAX>,
+    },
+    /// The batch STARK of STARK rollups.
+    StarkRollup,
 }
 
 impl Relation {
@@ -109,14 +116,20 @@ impl Relation {
             Self::MerkleInclusion => "merkle_inclusion",
             Self::AppendBatch => "append_batch",
             Self::HeaderLinkage => "header_linkage",
+            Self::SnarkRollup { .. } => "snark_rollup",
+            Self::StarkRollup => "stark_rollup",
         }
     }
 
     /// Returns the verifying key of a circuit.
     pub fn key(&self) -> Option<&[u8]> {
         match self {
-            Self::ShieldedTransfer { key } | Self::Groth16 { key } => Some(key),
-            Self::MerkleInclusion | Self::AppendBatch | Self::HeaderLinkage => None,
+            Self::ShieldedTransfer { key } | Self::Groth16 { key } | Self::SnarkRollup { key } => {
+                Some(key)
+            }
+            Self::MerkleInclusion | Self::AppendBatch | Self::HeaderLinkage | Self::StarkRollup => {
+                None
+            }
         }
     }
 }

@@ -3,6 +3,8 @@
 //! Each constraint belongs to a rule of its statement, and [`ConstraintRecorder`] records
 //! which. So a test can show that exactly one rule rejects a forgery.
 
+pub(crate) mod blake3;
+pub(crate) mod eddsa;
 pub(crate) mod edwards;
 pub(crate) mod poseidon;
 #[cfg(test)]

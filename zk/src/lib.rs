@@ -36,8 +36,9 @@
 //! | proof | 128 bytes | tens of kilobytes |
 //!
 //! [`poseidon`], [`baby_jubjub`] and [`eddsa`] are native implementations of a hash, a
-//! curve and a signature scheme that are cheap in circuits. [`transfer`], [`sealed_bid`]
-//! and [`quorum`] are circuits, each with a native implementation of the same relation.
+//! curve and a signature scheme that are cheap in circuits. [`transfer`], [`sealed_bid`],
+//! [`column_range`], [`rollup`] and [`quorum`] are circuits, each with a native implementation of the
+//! same relation.
 //! Their development keys are rejected on all other networks.
 //!
 //! A caller can follow the steps of a long proof and cancel it ([`progress`]).
@@ -45,6 +46,7 @@
 //! This crate has no IO, no clock, no randomness and no threads.
 
 pub mod baby_jubjub;
+pub mod column_range;
 pub mod eddsa;
 mod field;
 mod gadget;
@@ -52,6 +54,7 @@ pub mod groth16;
 pub mod poseidon;
 pub mod progress;
 pub mod quorum;
+pub mod rollup;
 pub mod sealed_bid;
 pub mod stark;
 pub mod statement;

@@ -44,6 +44,11 @@ pub enum Purpose {
     Member,
     /// Bid commitment over bidder, amount and blinding.
     Bid,
+    /// Message of a rollup transaction: the packed transition and its context.
+    RollupMessage,
+    /// Link of the hash chain over a rollup batch: the previous hash, then the packed transition, its
+    /// context and the y-coordinate of the signer's key.
+    RollupData,
 }
 
 impl Purpose {
@@ -57,6 +62,8 @@ impl Purpose {
             Self::Nullifier => 4,
             Self::Member => 5,
             Self::Bid => 6,
+            Self::RollupMessage => 7,
+            Self::RollupData => 8,
         })
     }
 
@@ -64,9 +71,9 @@ impl Purpose {
     pub const fn input_count(self) -> usize {
         match self {
             Self::Owner => 1,
-            Self::TreeNode | Self::Nullifier => 2,
+            Self::TreeNode | Self::Nullifier | Self::RollupMessage => 2,
             Self::Note | Self::Bid => 3,
-            Self::Member => 4,
+            Self::Member | Self::RollupData => 4,
         }
     }
 }

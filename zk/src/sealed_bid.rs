@@ -27,5 +27,8 @@ mod relation;
 pub use circuit::SealedBidCircuit;
 pub use relation::{Bid, BidError, BidRange, check_relation, external_data_hash};
 
+/// Number of public inputs.
+pub const INPUT_COUNT: usize = 4;
+
 #[cfg(test)]
 mod tests;

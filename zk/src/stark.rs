@@ -4,9 +4,9 @@
 //! zero-knowledge**: the opened trace rows may leak the witness. Never put a secret into
 //! a trace.
 //!
-//! There are three statements: Merkle inclusion of a leaf ([`Inclusion`]), the extension
-//! of a log by a batch of records ([`append`]), and a chain of linked headers between two
-//! points ([`linkage`]).
+//! There are four statements: Merkle inclusion of a leaf ([`Inclusion`]), the extension
+//! of a log by a batch of records ([`append`]), a chain of linked headers between two
+//! points ([`linkage`]), and a batch of a [`rollup`].
 //!
 //! The library was not designed for hostile input: it asserts on decoded values,
 //! allocates memory for declared lengths (and a failed allocation aborts the process),
@@ -44,6 +44,7 @@ mod prover;
 mod query_positions;
 mod reader;
 mod rescue;
+pub mod rollup;
 #[cfg(test)]
 mod samples;
 mod verifier;

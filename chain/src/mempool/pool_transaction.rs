@@ -5,6 +5,8 @@ use std::sync::{Arc, Weak};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::batch::BatchItem;
 use pyralog_primitives::governance::GovernanceAction;
+use pyralog_primitives::rollup::RollupAction;
+use pyralog_primitives::storage::StorageAction;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Address, Amount, ByteCount, Domain, Nonce, SignBytes, Signature, SignedTransactionId,
@@ -119,15 +121,22 @@ impl PoolTransaction {
 
     /// Returns the memory counted against [`super::Limits::bytes_max`].
     pub fn weight(&self) -> ByteCount {
-        let actions = self.body().actions.len() as u64;
-        let is_large = |action: &&Action| {
-            matches!(
-                action,
-                Action::Governance(GovernanceAction::SubmitProposal { .. }) | Action::Shielded(_)
-            )
+        // Parts that take more memory than their encoding count as further actions.
+        let parts = |action: &Action| match action {
+            Action::Governance(GovernanceAction::SubmitProposal { .. })
+            | Action::Shielded(_)
+            | Action::Auction { .. } => 3,
+            Action::Rollup { action, .. } => match &**action {
+                RollupAction::SubmitBatch(batch) => 3 + batch.operations.len() as u64,
+                _ => 3,
+            },
+            Action::Storage { action, .. } => match &**action {
+                StorageAction::Respond { openings, .. } => 2 + openings.len() as u64,
+                StorageAction::Challenge { .. } => 2,
+            },
+            _ => 1,
         };
-        // The content of a proposal and the index of nullifiers take more memory than the encoding.
-        let actions = actions + 2 * self.body().actions.iter().filter(is_large).count() as u64;
+        let actions: u64 = self.body().actions.iter().map(parts).sum();
         let overhead = ENTRY_OVERHEAD_BYTES.get() + ACTION_OVERHEAD_BYTES.get() * actions;
         ByteCount::new(self.0.bytes.get() + overhead)
     }

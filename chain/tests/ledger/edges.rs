@@ -538,7 +538,11 @@ fn codes_and_reasons_match_specification() {
     let page = concat!(
         include_str!("../../../docs/src/spec/execution.md"),
         include_str!("../../../docs/src/spec/membership.md"),
-        include_str!("../../../docs/src/spec/proofs.md")
+        include_str!("../../../docs/src/spec/proofs.md"),
+        include_str!("../../../docs/src/spec/rollup.md"),
+        include_str!("../../../docs/src/spec/auction.md"),
+        include_str!("../../../docs/src/spec/storage.md"),
+        include_str!("../../../docs/src/spec/append-batch.md")
     );
     for error in ActionError::ALL {
         let row = format!("| {} | `{}` |", error.code(), error.reason());

@@ -242,7 +242,12 @@ impl Model {
             Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
                 unreachable!("the tests of memberships have their own model")
             }
-            Action::Shielded(_) | Action::VerifyProof { .. } => {
+            Action::Shielded(_)
+            | Action::VerifyProof { .. }
+            | Action::Rollup { .. }
+            | Action::Auction { .. }
+            | Action::Storage { .. }
+            | Action::AppendBatch { .. } => {
                 unreachable!("the model has no proofs")
             }
             Action::Notarize { digest } => {
@@ -345,6 +350,11 @@ fn cost(action: &Action) -> u64 {
         | Action::OpenJournal { .. }
         | Action::SetKeeper { .. } => 6000,
         Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => 400_000,
-        Action::Shielded(_) | Action::VerifyProof { .. } => unreachable!("the model has no proofs"),
+        Action::Shielded(_)
+        | Action::VerifyProof { .. }
+        | Action::Rollup { .. }
+        | Action::Auction { .. }
+        | Action::Storage { .. }
+        | Action::AppendBatch { .. } => unreachable!("the model has no proofs"),
     }
 }

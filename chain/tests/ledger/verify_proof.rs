@@ -1,13 +1,12 @@
 //! Tests of the action that verifies a proof.
 
-use pyralog_chain::{ActionError, Application, Ledger, transaction_compute};
-use pyralog_genesis::{Genesis, Parameters};
+use pyralog_chain::ActionError;
+use pyralog_chain::verified_log::VerifiedLog;
 use pyralog_primitives::action::Action;
-use pyralog_primitives::codec::{Bytes, Canonical, List};
-use pyralog_primitives::receipt::Outcome;
+use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Groth16Proof, ProofWithInputs, StatementId};
-use pyralog_primitives::{Amount, ByteCount, Height};
+use pyralog_primitives::{Amount, Height};
 use pyralog_setup::{DevCircuit, unsafe_setup};
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
@@ -17,64 +16,26 @@ use pyralog_zk::transfer::Units;
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
-use crate::fixtures::{MemoryStore, body, commit_next_block, genesis, new_ledger, unsigned};
+use crate::action_chain::ActionChain;
 
 const SEALED_BID: u32 = 2;
 const APPEND_BATCH: u32 = 5;
 
-struct Chain {
-    genesis: Genesis,
-    ledger: Ledger<MemoryStore>,
-    store: MemoryStore,
-}
-
-impl Chain {
-    fn new() -> Self {
-        let genesis = genesis(1, Amount::from_tokens(1_000), Parameters::default());
-        let (ledger, store) = new_ledger(&genesis, ByteCount::new(1 << 30));
-        Self {
-            genesis,
-            ledger,
-            store,
-        }
-    }
-
-    /// Commits a block with the action. Checks that it is charged in full, and recorded if it succeeds.
-    fn verify(&mut self, statement: u32, proof: &ProofWithInputs) -> Result<(), ActionError> {
-        let (statement, proof) = (StatementId::new(statement), proof.clone());
-        let digest = proof.claim_digest(statement);
-        let recorded = |store: &MemoryStore| {
-            let state = store.0.borrow();
-            let value = state.get(&StateKey::VerifiedClaim { digest });
-            value.map(|value| Height::decode(value).unwrap())
-        };
-        let (before, nonce) = (recorded(&self.store), self.ledger.info().height.get());
-        let mut body = body(
-            &self.genesis,
-            1,
-            nonce,
-            vec![Action::VerifyProof { statement, proof }],
-        );
-        let compute = transaction_compute(body.actions.iter());
-        (body.compute_max, body.fee_max) = (compute, Amount::from_tokens(10));
-        let batch = commit_next_block(
-            &self.genesis,
-            &mut self.ledger,
-            &self.store,
-            vec![unsigned(body)],
-        );
-        assert_eq!(batch.receipts[0].compute_used, compute);
-        match batch.receipts[0].outcome {
-            Outcome::Applied { .. } => {
-                assert_eq!(recorded(&self.store), Some(batch.block.header.height));
-                Ok(())
-            }
-            Outcome::Failed { code, .. } => {
-                assert_eq!(recorded(&self.store), before);
-                Err(ActionError::from_code(code).unwrap())
-            }
-        }
-    }
+/// Verifies a proof on the chain, and checks that its claim is recorded if that succeeds.
+fn verify(
+    chain: &mut ActionChain,
+    statement: u32,
+    proof: &ProofWithInputs,
+) -> Result<(), ActionError> {
+    let (statement, proof) = (StatementId::new(statement), proof.clone());
+    let digest = proof.claim_digest(statement);
+    chain.run(1, Action::VerifyProof { statement, proof })?;
+    assert!(
+        chain
+            .read::<Height>(&StateKey::VerifiedClaim { digest })
+            .is_some()
+    );
+    Ok(())
 }
 
 #[test]
@@ -106,9 +67,9 @@ fn groth16_proof_is_recorded_once_and_only_for_its_claim() {
     let [commitment, from, to, external] = inputs;
     let (zero, too_large) = (FieldElement::new([0; 32]), FieldElement::new([255; 32]));
     let valid = with(&inputs, proof);
-    let mut chain = Chain::new();
+    let mut chain = ActionChain::new();
     for (statement, proof, error) in [
-        (7, valid.clone(), ActionError::UnknownStatement),
+        (10, valid.clone(), ActionError::UnknownStatement),
         (3, valid.clone(), ActionError::InvalidPublicInputs),
         (
             APPEND_BATCH,
@@ -141,11 +102,15 @@ fn groth16_proof_is_recorded_once_and_only_for_its_claim() {
             ActionError::InvalidProof,
         ),
     ] {
-        assert_eq!(chain.verify(statement, &proof), Err(error), "{proof:?}");
+        assert_eq!(
+            verify(&mut chain, statement, &proof),
+            Err(error),
+            "{proof:?}"
+        );
     }
-    assert_eq!(chain.verify(SEALED_BID, &valid), Ok(()));
+    assert_eq!(verify(&mut chain, SEALED_BID, &valid), Ok(()));
     assert_eq!(
-        chain.verify(SEALED_BID, &valid),
+        verify(&mut chain, SEALED_BID, &valid),
         Err(ActionError::AlreadyVerified)
     );
 }
@@ -163,7 +128,7 @@ fn stark_proof_is_recorded_only_for_its_claim() {
         inputs: Bytes::new(StarkClaim::Append(claim).encode()).unwrap(),
         proof: Bytes::new(proof.to_vec()).unwrap(),
     };
-    let mut chain = Chain::new();
+    let mut chain = ActionChain::new();
     for (statement, proof, error) in [
         (
             SEALED_BID,
@@ -171,6 +136,7 @@ fn stark_proof_is_recorded_only_for_its_claim() {
             ActionError::InvalidPublicInputs,
         ),
         (6, with(claim, &proof), ActionError::InvalidPublicInputs),
+        (8, with(claim, &proof), ActionError::InvalidPublicInputs),
         (APPEND_BATCH, with(other, &proof), ActionError::InvalidProof),
         (
             APPEND_BATCH,
@@ -179,7 +145,88 @@ fn stark_proof_is_recorded_only_for_its_claim() {
         ),
         (APPEND_BATCH, with(claim, &[]), ActionError::InvalidProof),
     ] {
-        assert_eq!(chain.verify(statement, &proof), Err(error));
+        assert_eq!(verify(&mut chain, statement, &proof), Err(error));
     }
-    assert_eq!(chain.verify(APPEND_BATCH, &with(claim, &proof)), Ok(()));
+    assert_eq!(
+        verify(&mut chain, APPEND_BATCH, &with(claim, &proof)),
+        Ok(())
+    );
+}
+
+#[test]
+fn verified_log_advances_only_from_its_head_and_by_its_owner() {
+    let log = || "sales".parse().unwrap();
+    let prove = |from: &LogHead, sequence| {
+        let content = TreeDigest::from_bytes([1; 32]).unwrap();
+        append::prove(
+            from,
+            &[Record {
+                sequence: Sequence::new(sequence),
+                amounts: [5, 1],
+                content,
+            }],
+        )
+        .unwrap()
+    };
+    let action = |statement, claim, proof: &[u8]| Action::AppendBatch {
+        log: log(),
+        statement: StatementId::new(statement),
+        proof: ProofWithInputs::Stark {
+            inputs: Bytes::new(StarkClaim::Append(claim).encode()).unwrap(),
+            proof: Bytes::new(proof.to_vec()).unwrap(),
+        },
+    };
+    let (first, first_proof) = prove(&LogHead::EMPTY, 1);
+    let (second, second_proof) = prove(first.to(), 4);
+    let mut chain = ActionChain::new();
+    for (sender, statement, claim, proof, result) in [
+        (
+            1,
+            APPEND_BATCH,
+            second,
+            &second_proof,
+            Err(ActionError::LogHeadMismatch),
+        ),
+        (
+            1,
+            6,
+            first,
+            &first_proof,
+            Err(ActionError::WrongStatementKind),
+        ),
+        (
+            1,
+            APPEND_BATCH,
+            first,
+            &second_proof,
+            Err(ActionError::InvalidProof),
+        ),
+        (1, APPEND_BATCH, first, &first_proof, Ok(())),
+        (
+            1,
+            APPEND_BATCH,
+            first,
+            &first_proof,
+            Err(ActionError::LogHeadMismatch),
+        ),
+        (
+            2,
+            APPEND_BATCH,
+            second,
+            &second_proof,
+            Err(ActionError::ForeignLog),
+        ),
+        (1, APPEND_BATCH, second, &second_proof, Ok(())),
+    ] {
+        assert_eq!(chain.run(sender, action(statement, claim, proof)), result);
+    }
+    let head: VerifiedLog = chain.read(&StateKey::VerifiedLog { log: log() }).unwrap();
+    assert_eq!(
+        (
+            head.count.get(),
+            head.last_sequence.get(),
+            head.totals.map(Amount::get)
+        ),
+        (2, 4, [10, 2])
+    );
 }

@@ -183,6 +183,10 @@ pub(crate) enum RelationKind {
     AppendBatch,
     /// STARK of a chain of headers
     HeaderLinkage,
+    /// Circuit of SNARK rollups
+    SnarkRollup,
+    /// STARK of STARK rollups
+    StarkRollup,
 }
 
 #[derive(Debug, Args)]

@@ -1,5 +1,6 @@
 //! Command-line arguments, one file for each group of subcommands.
 
+mod auction;
 mod audit;
 mod cluster;
 mod db;
@@ -12,10 +13,12 @@ mod mirror;
 mod peers;
 mod proofs;
 mod queries;
+mod rollup;
 mod rows;
 mod shielded;
 mod sql;
 mod stake;
+mod storage;
 mod timelock;
 mod transactions;
 mod validator;
@@ -25,7 +28,9 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
+use pyralog_primitives::Amount;
 
+pub(crate) use auction::{AuctionCommand, BidArgs};
 pub(crate) use audit::{AuditDatabase, DemoCommand, MonitorDatabase, TamperRow};
 pub(crate) use cluster::{
     AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
@@ -46,19 +51,21 @@ pub(crate) use keys::{
 pub(crate) use mirror::MirrorTables;
 pub(crate) use peers::{AddPeer, AdminTokenSource, BanPeer, PeersCommand, UnbanPeer};
 pub(crate) use proofs::{
-    CompareTreeHeads, LightCommand, ProofCommand, ProofSubject, ProofTarget, TimestampProof,
-    VerifyProof, WitnessProof,
+    CompareTreeHeads, LightCommand, ProofCommand, ProofSubject, ProofTarget, ProveRange,
+    TimestampProof, VerifyProof, WitnessProof,
 };
 pub(crate) use queries::{
     AtHeight, QueryAccount, QueryBlock, QueryCommand, QueryEntries, QueryEntry, QueryJournal,
     QueryJournalEntry, QueryMissedBlocks, QueryNotarization, QueryReceipt,
 };
-pub(crate) use rows::ProveRow;
-pub(crate) use shielded::{
-    ProvingKeySource, ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey,
+pub(crate) use rollup::{
+    RequestOptions, RollupCommand, RollupKind, RollupPayment, RunSequencer, SubmitBatches,
 };
+pub(crate) use rows::ProveRow;
+pub(crate) use shielded::{ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey};
 pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
+pub(crate) use storage::StorageCommand;
 pub(crate) use timelock::TimelockCommand;
 pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction};
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
@@ -217,6 +224,15 @@ Examples:
     /// Hold and transfer tokens privately
     #[command(subcommand)]
     Shielded(ShieldedCommand),
+    /// Create and use rollups
+    #[command(subcommand)]
+    Rollup(RollupCommand),
+    /// Hold sealed-bid auctions
+    #[command(subcommand)]
+    Auction(AuctionCommand),
+    /// Check that another party still stores a file
+    #[command(subcommand)]
+    Storage(StorageCommand),
     /// Encrypt a file so that opening it takes time
     #[command(subcommand)]
     Timelock(TimelockCommand),
@@ -280,6 +296,21 @@ fn enum_parser<T: Copy + Send + Sync + 'static, const N: usize>(
         let value = all.into_iter().find(|value| name(*value) == text);
         value.expect("the parser admits only these names")
     })
+}
+
+/// Source of the proving key of a circuit.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ProvingKeySource {
+    /// The .zkey file of the circuit's ceremony; development networks need none
+    #[arg(long, value_name = "FILE")]
+    pub(crate) proving_key: Option<PathBuf>,
+}
+
+fn parse_amount(text: &str) -> Result<Amount, String> {
+    match text.parse::<Amount>() {
+        Ok(Amount::ZERO) => Err("expected more than 0".to_owned()),
+        parsed => parsed.map_err(|error| error.to_string()),
+    }
 }
 
 #[cfg(test)]

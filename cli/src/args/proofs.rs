@@ -9,6 +9,7 @@ use pyralog_primitives::action::Name;
 use pyralog_primitives::{Hash, LeafIndex, TransactionId};
 use pyralog_witness::{LogKey, WitnessKey};
 
+use super::ProvingKeySource;
 use crate::account_ref::AccountRef;
 use crate::describe::EntryKey;
 use crate::timeout::Timeout;
@@ -27,6 +28,16 @@ Examples:
   pyralog light verify alice.proof --genesis net.toml"
     )]
     Save(ProofSubject),
+    /// Hide a column in the proof of a row, and prove only that it is within bounds
+    #[command(after_help = "\
+The column must be shown in the proof, and have the type integer, bigint, date or
+timestamp. Other columns stay as they are. The command needs no node.
+
+Examples:
+  pyralog proof range ada.proof balance --min 100 -o rich.proof
+  pyralog proof range ada.proof born --max 2008-12-26 -o adult.proof
+  pyralog light verify adult.proof --genesis net.toml")]
+    Range(ProveRange),
     /// Get a timestamp of a proof from an outside authority
     #[command(after_help = "\
 Whoever controls the validators can rewrite the chain's history. A timestamp
@@ -204,6 +215,36 @@ pub(crate) struct ProofTarget {
     pub(crate) timeout: Timeout,
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct ProveRange {
+    /// Proof of one version of a row, from `pyralog prove`
+    pub(crate) proof: PathBuf,
+    /// Column to hide
+    pub(crate) column: String,
+    /// Lower bound, inclusive
+    #[arg(
+        long,
+        value_name = "VALUE",
+        allow_hyphen_values = true,
+        required_unless_present = "max"
+    )]
+    pub(crate) min: Option<String>,
+    /// Upper bound, inclusive
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    pub(crate) max: Option<String>,
+    /// Proof file to write
+    #[arg(short = 'o', long = "out", value_name = "FILE")]
+    pub(crate) file: PathBuf,
+    /// Also write the range proof for `pyralog tx verify-proof`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) export: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) proving_key: ProvingKeySource,
+    /// Replace the proof file if it exists
+    #[arg(long)]
+    pub(crate) force: bool,
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum LightCommand {
     /// Verify a proof file and print what it proves
@@ -251,6 +292,9 @@ pub(crate) struct VerifyProof {
     /// Document that a notarization proof must be about
     #[arg(long, value_name = "FILE")]
     pub(crate) document: Option<PathBuf>,
+    /// Verifying key of a range proof, from a ceremony that you trust; development networks need none
+    #[arg(long, value_name = "FILE")]
+    pub(crate) verifying_key: Option<PathBuf>,
     /// Timestamp of the proof by an outside authority; see `pyralog proof timestamp`
     #[arg(long, value_name = "FILE", requires = "authority_certificate")]
     pub(crate) timestamp: Option<PathBuf>,

@@ -72,6 +72,14 @@ Examples:
     Validators,
     /// List the statements whose proofs the chain verifies
     Statements,
+    /// Show the head of a verified log
+    #[command(after_help = "\
+Examples:
+  pyralog query verified-log sales")]
+    VerifiedLog {
+        /// Name of the log
+        log: Name,
+    },
 }
 
 /// Height of the queried state.

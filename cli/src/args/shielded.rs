@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use pyralog_notes::ShieldedAddress;
 use pyralog_primitives::Amount;
 
-use super::{PasswordSource, SendOptions};
+use super::{PasswordSource, ProvingKeySource, SendOptions, parse_amount};
 use crate::account_ref::AccountRef;
 use crate::timeout::Timeout;
 
@@ -115,13 +115,6 @@ pub(crate) enum ShieldedRecipient {
     Key(AccountRef),
 }
 
-fn parse_amount(text: &str) -> Result<Amount, String> {
-    match text.parse::<Amount>() {
-        Ok(Amount::ZERO) => Err("expected more than 0".to_owned()),
-        parsed => parsed.map_err(|error| error.to_string()),
-    }
-}
-
 fn parse_recipient(text: &str) -> Result<ShieldedRecipient, String> {
     if text
         .strip_prefix(ShieldedAddress::PREFIX)
@@ -158,14 +151,6 @@ pub(crate) struct ScanTrust {
     /// out which notes are yours
     #[arg(long, value_name = "FILE")]
     pub(crate) genesis: Option<PathBuf>,
-}
-
-/// Source of the proving key of the shielded pool.
-#[derive(Debug, Args)]
-pub(crate) struct ProvingKeySource {
-    /// The .zkey file of the network's ceremony; development networks need none
-    #[arg(long, value_name = "FILE")]
-    pub(crate) proving_key: Option<PathBuf>,
 }
 
 /// Options of a transaction that spends notes.

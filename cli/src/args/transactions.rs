@@ -94,6 +94,9 @@ Examples:
         statement: u32,
         /// File that `pyralog-zk export` has written
         file: PathBuf,
+        /// Advance the head of this verified log by an append batch, instead of recording the claim
+        #[arg(long, value_name = "NAME")]
+        log: Option<Name>,
         #[command(flatten)]
         sending: SendOptions,
     },

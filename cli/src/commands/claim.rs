@@ -218,6 +218,23 @@ fn subject_text(key: &StateKey) -> String {
         StateKey::ShieldedAction { index } => format!("shielded action {index}"),
         StateKey::NoteRoot { root } => format!("root {root} of the note tree"),
         StateKey::Nullifier { nullifier } => format!("nullifier {nullifier}"),
+        StateKey::Rollup { rollup } => format!("rollup '{rollup}'"),
+        StateKey::RollupAccount { rollup, account } => {
+            format!("account {account} of rollup '{rollup}'")
+        }
+        StateKey::RollupAccountId { rollup, owner } => {
+            format!("account id of {owner} in rollup '{rollup}'")
+        }
+        StateKey::RollupRequest { rollup, index } => {
+            format!("request {index} of rollup '{rollup}'")
+        }
+        StateKey::RollupBatch { rollup, index } => format!("batch {index} of rollup '{rollup}'"),
+        StateKey::Auction { auction } => format!("auction '{auction}'"),
+        StateKey::Bid { auction, bidder } => format!("bid of {bidder} in auction '{auction}'"),
+        StateKey::StorageChallenge { journal, auditor } => {
+            format!("challenge of {auditor} for journal '{journal}'")
+        }
+        StateKey::VerifiedLog { log } => format!("verified log '{log}'"),
     }
 }
 

@@ -8,14 +8,12 @@ use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalS
 use pyralog_console::{Console, Row, format_rows};
 use pyralog_genesis::{MembershipKind, format_time};
 use pyralog_primitives::action::{Action, Name};
-use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade};
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::zk::{KEY_BYTES_MAX, Relation, StatementId};
+use pyralog_primitives::zk::{Relation, StatementId};
 use pyralog_primitives::{Amount, ParameterValue, ProposalId};
 use pyralog_zk::groth16::KeyHash;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::json_file;
@@ -160,22 +158,17 @@ fn read_relation(
     key: Option<&Path>,
     console: &Console,
 ) -> Result<Relation, CliError> {
-    #[derive(Deserialize)]
-    struct Document {
-        content: Content,
-    }
-    #[derive(Deserialize)]
-    struct Content {
-        key: Bytes<KEY_BYTES_MAX>,
-    }
-    let read = |path| json_file::read::<Document>(path, "pyralog-zk ceremony import", console);
-    let key = key.map(read).transpose()?.map(|file| file.content.key);
+    let key = key
+        .map(|path| json_file::read_verifying_key(path, console))
+        .transpose()?;
     match (kind, key) {
         (RelationKind::ShieldedTransfer, Some(key)) => Ok(Relation::ShieldedTransfer { key }),
         (RelationKind::Groth16, Some(key)) => Ok(Relation::Groth16 { key }),
         (RelationKind::MerkleInclusion, None) => Ok(Relation::MerkleInclusion),
         (RelationKind::AppendBatch, None) => Ok(Relation::AppendBatch),
         (RelationKind::HeaderLinkage, None) => Ok(Relation::HeaderLinkage),
+        (RelationKind::SnarkRollup, Some(key)) => Ok(Relation::SnarkRollup { key }),
+        (RelationKind::StarkRollup, None) => Ok(Relation::StarkRollup),
         (_, None) => Err(CliError::KeyArgument(
             "a circuit needs its verifying key; pass --key FILE",
         )),

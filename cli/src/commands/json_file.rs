@@ -4,8 +4,10 @@ use std::path::Path;
 
 use pyralog_console::files::{Access, StagedFile};
 use pyralog_console::{Console, input};
-use serde::Serialize;
+use pyralog_primitives::codec::Bytes;
+use pyralog_primitives::zk::KEY_BYTES_MAX;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::describe::sanitize;
 use crate::error::CliError;
@@ -27,14 +29,36 @@ pub(super) fn read<T: DeserializeOwned>(
     })
 }
 
+/// Reads the verifying key of a circuit.
+pub(super) fn read_verifying_key(
+    path: &Path,
+    console: &Console,
+) -> Result<Bytes<KEY_BYTES_MAX>, CliError> {
+    #[derive(Deserialize)]
+    struct Document {
+        content: Content,
+    }
+    #[derive(Deserialize)]
+    struct Content {
+        key: Bytes<KEY_BYTES_MAX>,
+    }
+    let document: Document = read(path, "pyralog-zk ceremony import", console)?;
+    Ok(document.content.key)
+}
+
 /// Writes a new file.
 pub(super) fn write(
     path: &Path,
     value: &impl Serialize,
     console: &Console,
 ) -> Result<(), CliError> {
-    let text = serde_json::to_string_pretty(value).expect("all keys are strings") + "\n";
-    StagedFile::new(path, text.as_bytes(), Access::Default)?.publish_new()?;
+    write_quietly(path, value)?;
     console.info(format_args!("wrote {}", path.display()));
     Ok(console.print("", value)?)
+}
+
+/// Writes a new file, and prints nothing.
+pub(super) fn write_quietly(path: &Path, value: &impl Serialize) -> Result<(), CliError> {
+    let text = serde_json::to_string_pretty(value).expect("all keys are strings") + "\n";
+    Ok(StagedFile::new(path, text.as_bytes(), Access::Default)?.publish_new()?)
 }

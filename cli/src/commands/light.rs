@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::document_digest::hash_file;
+use super::range::{self, RangeProof, RangeView};
 use super::timestamps::TimestampView;
 use super::witnesses::WitnessedView;
 use super::{claim, rows, timestamps, witnesses};
@@ -76,11 +77,20 @@ struct ConfirmedView<'a, V> {
     witnessed: Option<WitnessedView>,
 }
 
+/// Verified row with the range of a hidden column.
+#[derive(Serialize)]
+struct RowRangeView {
+    #[serde(flatten)]
+    row: rows::RowView,
+    range: RangeView,
+}
+
 pub(super) fn verify(args: &VerifyProof, console: &Console) -> Result<(), CliError> {
     let optional = [
         &args.timestamp,
         &args.authority_certificate,
         &args.tlog_proof,
+        &args.verifying_key,
     ];
     let files = [&args.file, &args.genesis].into_iter();
     let files = files.chain(optional.into_iter().flatten());
@@ -90,23 +100,31 @@ pub(super) fn verify(args: &VerifyProof, console: &Console) -> Result<(), CliErr
     let genesis = genesis::read(&args.genesis, console)?;
     let bytes = input::read(console, &args.file, ROW_PROOF_BYTES_MAX)?;
     let file = input::display_name(&args.file);
-    if RowProof::has_magic(&bytes) && args.document.is_none() {
-        return match rows::verify(&file, &bytes, &genesis) {
-            Ok((text, view)) => print_proved(text, &view, &bytes, args, console),
-            Err(refusal) => {
-                console.print_rejected(refusal.step(), &refusal)?;
-                Err(refusal.into())
-            }
-        };
-    }
-    let checked = verify_proof(&file, &bytes, &genesis);
-    let (proof, height) = match checked {
-        Ok(proved) => proved,
-        Err(refusal) => {
-            console.print_rejected(refusal.step(), &refusal)?;
-            return Err(refusal.into());
-        }
+    let reject = |refusal: ProofFileError| match console.print_rejected(refusal.step(), &refusal) {
+        Ok(()) => CliError::from(refusal),
+        Err(error) => error.into(),
     };
+    if args.document.is_none() {
+        if RowProof::has_magic(&bytes) {
+            let (text, view) = rows::verify(&file, &bytes, &genesis).map_err(reject)?;
+            return print_proved(text, &view, &bytes, args, console);
+        }
+        if let Some(decoded) = RangeProof::decode_file(&bytes) {
+            let proof = decoded.map_err(|problem| {
+                reject(ProofFileError::Corrupt {
+                    file: file.clone(),
+                    problem,
+                })
+            })?;
+            let key = range::verifying_key(args.verifying_key.as_deref(), &genesis, console)?;
+            let bytes = proof.row.encode();
+            let (text, row) = rows::verify(&file, &bytes, &genesis).map_err(reject)?;
+            let range = proof.verify(&file, &key).map_err(reject)?;
+            let text = format!("{text}\n{}", range.to_text());
+            return print_proved(text, &RowRangeView { row, range }, &bytes, args, console);
+        }
+    }
+    let (proof, height) = verify_proof(&file, &bytes, &genesis).map_err(reject)?;
     if let Some(document) = &args.document {
         let digest = hash_file(document)?;
         if claim::notarized(&proof.claim) != Some(digest) {

@@ -1,5 +1,6 @@
 //! Implementation of the commands.
 
+pub(crate) mod auction;
 mod audit;
 mod claim;
 mod cluster;
@@ -22,6 +23,8 @@ pub(crate) mod monitor;
 mod peers;
 mod proofs;
 mod queries;
+pub(crate) mod range;
+pub(crate) mod rollup;
 mod rows;
 mod secrets;
 mod serve;
@@ -29,6 +32,7 @@ pub(crate) mod shielded;
 mod sql;
 mod stake;
 mod status;
+pub(crate) mod storage;
 pub(crate) mod timelock;
 mod timestamps;
 mod transactions;
@@ -61,6 +65,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Query(verb) => queries::run(verb, context)?,
         Command::Events(args) => events::subscribe(args, context)?,
         Command::Proof(ProofCommand::Save(subject)) => proofs::save(subject, context)?,
+        Command::Proof(ProofCommand::Range(args)) => range::prove(args, console)?,
         Command::Proof(ProofCommand::Timestamp(args)) => timestamps::request(args, console)?,
         Command::Proof(ProofCommand::Witness(args)) => witnesses::request(args, console)?,
         Command::Audit(args) => return audit::run(args, context),
@@ -74,6 +79,9 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Stake(verb) => stake::run(verb, context)?,
         Command::Gov(verb) => gov::run(verb, context)?,
         Command::Shielded(verb) => shielded::run(verb, context)?,
+        Command::Rollup(verb) => rollup::run(verb, context)?,
+        Command::Auction(verb) => auction::run(verb, context)?,
+        Command::Storage(verb) => storage::run(verb, context)?,
         Command::Timelock(verb) => timelock::run(verb, console)?,
         Command::Evidence(verb) => evidence::run(verb, context)?,
         Command::Db(verb) => db::run(verb, context)?,

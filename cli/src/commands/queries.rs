@@ -1,15 +1,19 @@
 //! `pyralog query …`: queries the chain.
 
-use pyralog_api::{AccountView, BlockView, EntriesView, PyralogClient, StateView, ValidatorsView};
+use pyralog_api::{
+    AccountView, BlockView, EntriesView, PyralogClient, StateView, StatementView, ValidatorsView,
+};
+use pyralog_chain::verified_log::VerifiedLog;
 use pyralog_genesis::format_time;
-use pyralog_primitives::action::Writers;
+use pyralog_primitives::action::{Name, Writers};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{
     AccountState, JournalState, MissedBlocksState, NotarizationState, StateKey,
 };
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::{Address, Height};
+use pyralog_primitives::zk::StatementId;
+use pyralog_primitives::{Address, Amount, Height};
 use serde::Serialize;
 
 use crate::args::{
@@ -19,6 +23,7 @@ use crate::args::{
 use crate::context::Context;
 use crate::describe::{key_text, receipt_rows, sanitize, value_preview, value_text};
 use crate::error::CliError;
+use crate::node::NodeClient;
 use pyralog_console::format_table;
 use pyralog_console::{Row, format_rows};
 
@@ -34,6 +39,7 @@ pub(super) fn run(verb: &QueryCommand, context: &Context<'_>) -> Result<(), CliE
         QueryCommand::Block(args) => query_block(args, context),
         QueryCommand::Receipt(args) => query_receipt(args, context),
         QueryCommand::Validators => query_validators(context),
+        QueryCommand::VerifiedLog { log } => query_verified_log(log, context),
         QueryCommand::Statements => query_statements(context),
     }
 }
@@ -91,6 +97,55 @@ pub(super) fn decode_value<T: Canonical>(bytes: &[u8], what: &str) -> Result<T, 
         what: what.to_owned(),
         problem,
     })
+}
+
+/// Returns the latest value of a key; fails if it does not exist. `what` names it without an article.
+pub(super) fn fetch_value<T: Canonical>(
+    node: &NodeClient,
+    key: StateKey,
+    what: &str,
+) -> Result<T, CliError> {
+    let view = node.request(|client| client.state(key, None))?;
+    let value = view.value.ok_or_else(|| CliError::NotFound {
+        what: what.to_owned(),
+        height: view.height,
+    })?;
+    decode_value(&value, what)
+}
+
+/// Returns the registered statement with the highest id of those that match.
+pub(super) fn find_statement(
+    node: &NodeClient,
+    what: &str,
+    is_match: impl Fn(&StatementView) -> bool,
+) -> Result<StatementView, CliError> {
+    let statements = node.request(PyralogClient::statements)?.statements;
+    let found = statements.into_iter().rfind(is_match);
+    found.ok_or_else(|| CliError::NoStatement(what.to_owned()))
+}
+
+/// Returns a registered statement.
+pub(super) fn fetch_statement(
+    node: &NodeClient,
+    id: StatementId,
+) -> Result<StatementView, CliError> {
+    find_statement(node, &format!("statement {id}"), |statement| {
+        statement.id == id
+    })
+}
+
+fn query_verified_log(log: &Name, context: &Context<'_>) -> Result<(), CliError> {
+    let key = StateKey::VerifiedLog { log: log.clone() };
+    let head: VerifiedLog = fetch_value(&context.node()?, key, &format!("verified log '{log}'"))?;
+    let [first, second] = head.totals.map(Amount::get);
+    let text = format_table(&[
+        ("owner", &head.owner),
+        ("digest", &head.digest),
+        ("count", &head.count),
+        ("last", &head.last_sequence),
+        ("totals", &format!("{first}, {second}")),
+    ]);
+    Ok(context.console.print(&text, &head)?)
 }
 
 fn query_account(args: &QueryAccount, context: &Context<'_>) -> Result<(), CliError> {

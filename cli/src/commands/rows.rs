@@ -120,7 +120,7 @@ fn literal(text: &str) -> String {
 }
 
 /// Returns a name so that it cannot be taken for a line of this program.
-fn quoted_name(name: &str) -> String {
+pub(super) fn quoted_name(name: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if name.chars().all(is_plain) {
         return name.to_owned();

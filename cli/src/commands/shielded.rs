@@ -19,7 +19,7 @@ use pyralog_api::{PyralogClient, Subject};
 use pyralog_chain::fees::fee_limit;
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
-use pyralog_console::files::{self, Access, StagedFile};
+use pyralog_console::files::{Access, StagedFile};
 use pyralog_console::{Row, format_rows, format_table};
 use pyralog_notes::{
     IncomingViewingKey, Keys, Payment, ScanError, ShieldedAddress, SpendError, UnprovedTransfer,
@@ -35,10 +35,7 @@ use pyralog_primitives::zk::{
     ShieldedOutput, StatementId,
 };
 use pyralog_primitives::{Address, Amount, BlockCount, Hash, Height, LeafIndex, Nonce, SecretKey};
-use pyralog_setup::{
-    CircuitKey, DevCircuit, ImportError, KEY_FILE_BYTES_MAX, ProveError, import_zkey, unsafe_setup,
-};
-use pyralog_zk::transfer::TransferCircuit;
+use pyralog_setup::DevCircuit;
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -57,6 +54,7 @@ use crate::error::CliError;
 use crate::node::NodeClient;
 use crate::password;
 use crate::proof_file_error::ProofFileError;
+use crate::proving_key::ProvingKey;
 use crate::randomness::system_rng;
 use crate::sending::{Network, SendError, Signer, WaitOptions, check_outcome, submit, wait};
 
@@ -74,17 +72,9 @@ pub(crate) enum ShieldedError {
     )]
     NoPool,
     #[error(
-        "the shielded pool uses the key {key} from a ceremony: pass its .zkey file with --proving-key"
-    )]
-    NeedsProvingKey { key: Hash },
-    #[error("the proving key has the hash {found}, but the shielded pool uses {expected}")]
-    WrongProvingKey { expected: Hash, found: Hash },
-    #[error(
         "fee and deposit would be {fee} tokens, above the limit of {max}; wait, or raise --fee-max"
     )]
     FeeTooHigh { fee: Amount, max: Amount },
-    #[error("cannot import the proving key {}: {problem}", path.display())]
-    Import { path: PathBuf, problem: ImportError },
     #[error(
         "insufficient balance: {account} has {balance} tokens, less than the {amount} to shield"
     )]
@@ -93,8 +83,6 @@ pub(crate) enum ShieldedError {
         balance: Amount,
         amount: Amount,
     },
-    #[error("proving failed: {0}")]
-    Prove(#[from] ProveError),
     #[error(transparent)]
     Spend(#[from] SpendError),
     #[error(transparent)]
@@ -353,9 +341,8 @@ fn list_notes(file: &Path, trust: &ScanTrust, context: &Context<'_>) -> Result<(
 /// Parameters of the pool, and its proving key, not loaded yet.
 struct Prover<'a> {
     statement: StatementId,
-    key_hash: Hash,
     deposit: Amount,
-    zkey: Option<&'a Path>,
+    key: ProvingKey<'a>,
 }
 
 impl<'a> Prover<'a> {
@@ -363,17 +350,11 @@ impl<'a> Prover<'a> {
         let registry = node.request(PyralogClient::statements)?;
         let mut all = registry.statements.iter();
         let pool = all.find(|statement| Some(statement.id) == registry.shielded);
-        let pool = pool.and_then(|statement| Some((statement.id, statement.key?)));
-        let (statement, key_hash) = pool.ok_or(ShieldedError::NoPool)?;
-        let zkey = source.proving_key.as_deref();
-        if zkey.is_none() && key_hash != DevCircuit::Transfer.expected_hashes().key.get() {
-            return Err(ShieldedError::NeedsProvingKey { key: key_hash }.into());
-        }
+        let pool = pool.ok_or(ShieldedError::NoPool)?;
         Ok(Self {
-            statement,
-            key_hash,
+            statement: pool.id,
             deposit: registry.shielded_deposit,
-            zkey,
+            key: ProvingKey::for_statement(DevCircuit::Transfer, source, pool)?,
         })
     }
 
@@ -382,36 +363,10 @@ impl<'a> Prover<'a> {
         transfer: &UnprovedTransfer,
         context: &Context<'_>,
     ) -> Result<Action, CliError> {
-        context.console.progress("loading the proving key");
-        let proved = self.load_key(transfer.circuit()).and_then(|key| {
-            context.console.progress("proving");
-            let proof = key.prove(transfer.circuit(), &mut system_rng()?);
-            Ok(Groth16Proof::new(proof.map_err(ShieldedError::from)?))
-        });
-        context.console.clear_progress();
+        let proof = self.key.prove(transfer.circuit(), context.console)?;
         Ok(Action::Shielded(Box::new(
-            transfer.to_action(self.statement, proved?),
+            transfer.to_action(self.statement, proof),
         )))
-    }
-
-    fn load_key(&self, circuit: TransferCircuit) -> Result<CircuitKey, CliError> {
-        let key = match self.zkey {
-            Some(path) => {
-                let bytes = files::read(path, KEY_FILE_BYTES_MAX)?;
-                import_zkey(&bytes, circuit, &mut system_rng()?).map_err(|problem| {
-                    ShieldedError::Import {
-                        path: path.to_owned(),
-                        problem,
-                    }
-                })?
-            }
-            None => unsafe_setup(DevCircuit::Transfer).expect("the transfer circuit synthesizes"),
-        };
-        let (expected, found) = (self.key_hash, key.hash().get());
-        if found != expected {
-            return Err(ShieldedError::WrongProvingKey { expected, found }.into());
-        }
-        Ok(key)
     }
 }
 

@@ -89,11 +89,18 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
         TxCommand::VerifyProof {
             statement,
             file,
+            log,
             sending,
         } => {
-            let action = Action::VerifyProof {
-                statement: StatementId::new(*statement),
-                proof: json_file::read(file, "pyralog-zk export", context.console)?,
+            let statement = StatementId::new(*statement);
+            let proof = json_file::read(file, "pyralog-zk export", context.console)?;
+            let action = match log.clone() {
+                Some(log) => Action::AppendBatch {
+                    log,
+                    statement,
+                    proof,
+                },
+                None => Action::VerifyProof { statement, proof },
             };
             send(action, None, sending, context)
         }
@@ -188,12 +195,24 @@ pub(super) fn send(
     sending: &SendOptions,
     context: &Context<'_>,
 ) -> Result<(), CliError> {
+    send_all(vec![action], to, None, sending, context)
+}
+
+/// Sends a transaction with a few actions. `unlocked` is the sender's key, if the user has already entered
+/// its password.
+pub(super) fn send_all(
+    actions: Vec<Action>,
+    to: Option<&AccountRef>,
+    unlocked: Option<SecretKey>,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
     let signer = Signer::find(&sending.from, || context.keyring())?;
     let sender = TransactionSender {
         node: &context.node()?,
         request: TransactionRequest {
             sender: signer.public_key(),
-            actions: List::new(vec![action]).expect("one action is not too many"),
+            actions: List::new(actions).expect("commands send few actions"),
             tip: sending.tip,
             effort: sending.work_effort,
             fee_max: sending.fee_max,
@@ -202,7 +221,7 @@ pub(super) fn send(
         },
         accounts: [Some(&sending.from), to].into_iter().flatten().collect(),
         signer,
-        secret_key: OnceCell::new(),
+        secret_key: unlocked.map_or_else(OnceCell::new, OnceCell::from),
         sending,
         context,
     };

@@ -84,16 +84,6 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "treasury_too_low" => "propose a smaller amount",
         "upgrade_height_passed" => "`pyralog status` shows the current height",
         "invalid_power" => "pass another --power",
-        "unknown_statement" | "invalid_public_inputs" | "statement_exists" => {
-            "`pyralog query statements` lists the statements"
-        }
-        "invalid_proof" => "compare the network and the key with `pyralog query statements`",
-        "already_verified" => "there is no need to send it again",
-        "too_many_statements" => "use an existing statement",
-        "invalid_verifying_key" | "development_key" => {
-            "use the key of a ceremony: `pyralog-zk ceremony --help`"
-        }
-        "note_spent" | "wrong_statement" | "unknown_root" => "run the command again",
         "too_large" => "store the data elsewhere and notarize its hash",
         "fee_too_low" => "pass a higher --fee-max, or omit it; repeat a shielded command",
         "tip_above_fee" => "raise --fee-max, which includes the tip",
@@ -106,6 +96,44 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "pool_full" => "pass a higher --tip, or try again later",
         "sender_limit" => "wait until some of its transactions are final",
         "wrong_network" => "the node switched to another network: try again",
+        _ => return proof_remedy(reason),
+    })
+}
+
+/// Returns the remedy for an action with a statement or a proof.
+fn proof_remedy(reason: &str) -> Option<&'static str> {
+    Some(match reason {
+        "unknown_statement" | "invalid_public_inputs" | "statement_exists" => {
+            "`pyralog query statements` lists the statements"
+        }
+        "invalid_proof" => "compare the network and the key with `pyralog query statements`",
+        "too_many_statements" => "use an existing statement",
+        "invalid_verifying_key" | "development_key" => {
+            "use the key of a ceremony: `pyralog-zk ceremony --help`"
+        }
+        "wrong_statement_kind" => "`pyralog query statements` shows the kinds",
+        "invalid_period" => "pass another time, such as 1d",
+        "limits_too_low" => "`pyralog gov parameters` shows the limits",
+        "unknown_rollup" | "unknown_auction" => "check the name and the network",
+        "rollup_exists" | "auction_exists" | "foreign_log" => "choose another name",
+        "no_rollup_account" => "its owner must run `pyralog rollup register`",
+        "already_verified" | "rollup_account_exists" | "bid_exists" => {
+            "there is no need to send it again"
+        }
+        "invalid_rollup_key" => "`pyralog rollup register` derives a valid key",
+        "rollup_full" | "not_sequencer" => "`pyralog rollup show NAME` shows its state",
+        "wrong_batch_index"
+        | "request_mismatch"
+        | "request_overdue"
+        | "invalid_batch"
+        | "invalid_rollup_signature" => "build the batch again from the current state",
+        "invalid_collateral" => "pass another --collateral",
+        "wrong_auction_phase" | "no_bid" => "`pyralog auction show NAME` shows its state",
+        "bid_not_highest" | "bound_above_price" => "run `pyralog auction reveal` again",
+        "empty_journal" => "`pyralog storage commit` commits to a file",
+        "no_challenge" | "invalid_opening" => "`pyralog storage show` shows the challenge",
+        "log_head_mismatch" => "`pyralog query verified-log NAME` shows the head",
+        "note_spent" | "wrong_statement" | "unknown_root" => "run the command again",
         _ => return None,
     })
 }

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use pyralog_console::Format;
 use pyralog_genesis::ChainId;
+use pyralog_primitives::Hash;
 
-use crate::catalog::KnownStatement;
+use crate::catalog::{CeremonyCircuit, KnownStatement};
 
 /// Create and verify zero-knowledge and STARK proofs, from and to files.
 #[derive(Debug, Parser)]
@@ -88,9 +89,9 @@ pub(crate) enum CeremonyCommand {
 Examples:
   pyralog-zk ceremony r1cs shielded-transfer transfer.r1cs")]
     R1cs {
-        /// Statement: shielded-transfer or sealed-bid
-        #[arg(value_enum, hide_possible_values = true)]
-        statement: KnownStatement,
+        /// Circuit
+        #[arg(value_enum)]
+        statement: CeremonyCircuit,
         /// Output file
         file: PathBuf,
     },
@@ -103,9 +104,9 @@ run it first. The .zkey file itself is the proving key.
 Examples:
   pyralog-zk ceremony import shielded-transfer final.zkey transfer.vk.json")]
     Import {
-        /// Statement: shielded-transfer or sealed-bid
-        #[arg(value_enum, hide_possible_values = true)]
-        statement: KnownStatement,
+        /// Circuit
+        #[arg(value_enum)]
+        statement: CeremonyCircuit,
         /// Result of the ceremony
         zkey: PathBuf,
         /// Output file of the verifying key
@@ -157,6 +158,9 @@ pub(crate) struct VerifyClaim {
     /// Verifying key, if the statement needs one
     #[arg(long, value_name = "FILE")]
     pub(crate) verifying_key: Option<PathBuf>,
+    /// Hash of the key of a ceremony, from `pyralog query statements` [default: that of the development key]
+    #[arg(long, value_name = "HASH", requires = "verifying_key")]
+    pub(crate) key_hash: Option<Hash>,
     #[command(flatten)]
     pub(crate) network: Network,
 }

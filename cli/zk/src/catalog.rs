@@ -29,6 +29,36 @@ pub(crate) enum KnownStatement {
     HeaderLinkage,
 }
 
+/// Circuit for which a ceremony can be held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum CeremonyCircuit {
+    ShieldedTransfer,
+    SealedBid,
+    RollupBatch,
+    ColumnRange,
+}
+
+impl CeremonyCircuit {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::ShieldedTransfer => KnownStatement::ShieldedTransfer.name(),
+            Self::SealedBid => KnownStatement::SealedBid.name(),
+            Self::RollupBatch => "rollup-batch",
+            Self::ColumnRange => "column-range",
+        }
+    }
+
+    /// Returns the development circuit with the same constraints.
+    pub(crate) const fn development(self) -> DevCircuit {
+        match self {
+            Self::ShieldedTransfer => DevCircuit::Transfer,
+            Self::SealedBid => DevCircuit::SealedBid,
+            Self::RollupBatch => DevCircuit::RollupBatch,
+            Self::ColumnRange => DevCircuit::ColumnRange,
+        }
+    }
+}
+
 /// Proof system of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProofSystem {

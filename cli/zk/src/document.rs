@@ -67,11 +67,11 @@ impl DocumentKind {
 /// Document: header fields and content.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Document<T> {
+pub(crate) struct Document<T, S = KnownStatement> {
     #[serde(rename = "document")]
     kind: DocumentKind,
     version: u16,
-    statement: KnownStatement,
+    statement: S,
     content: T,
 }
 
@@ -186,7 +186,7 @@ fn json_error(error: &serde_json::Error) -> DocumentError {
 /// Serializes a document.
 pub(crate) fn to_json<T: Serialize>(
     kind: DocumentKind,
-    statement: KnownStatement,
+    statement: impl Serialize,
     content: &T,
 ) -> String {
     let document = Document {

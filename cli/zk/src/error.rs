@@ -61,15 +61,13 @@ pub(crate) enum ZkError {
     #[error("cannot import {} as a key of {statement}: {problem}", path.display())]
     Zkey {
         path: PathBuf,
-        statement: KnownStatement,
+        statement: &'static str,
         problem: ImportError,
     },
-    #[error("there is no ceremony for {statement}; choose shielded-transfer or sealed-bid")]
-    NoCeremony { statement: KnownStatement },
     #[error("{file}: no transaction can carry this proof of {bytes} bytes")]
     ProofLength { file: String, bytes: usize },
     #[error("cannot build the circuit of {statement}; please report this bug")]
-    Circuit { statement: KnownStatement },
+    Circuit { statement: &'static str },
     #[error("proving failed: {0}")]
     Prove(#[from] ProvingError),
     #[error("{0}; nothing was written")]
@@ -98,7 +96,6 @@ impl CommandError for ZkError {
             | Self::NeedsProvingKey { .. }
             | Self::NeedsVerifyingKey { .. }
             | Self::NeedsNetwork
-            | Self::NoCeremony { .. }
             | Self::NeedsSaveClaim { .. }
             | Self::Document {
                 problem: DocumentError::WrongKind { .. } | DocumentError::WrongStatement { .. },

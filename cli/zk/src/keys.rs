@@ -51,7 +51,7 @@ impl ProvingKeyFile {
                 .import_zkey(&self.bytes, blinding)
                 .map_err(|problem| ZkError::Zkey {
                     path: self.path,
-                    statement: self.statement,
+                    statement: self.statement.name(),
                     problem,
                 });
         }
@@ -93,7 +93,7 @@ impl<'de> Deserialize<'de> for Hex {
 }
 
 /// Returns the verifying key as a document.
-pub(crate) fn verifying_key_document(statement: KnownStatement, key: &CircuitKey) -> String {
+pub(crate) fn verifying_key_document(statement: &str, key: &CircuitKey) -> String {
     let content = VerifyingKeyContent {
         warning: key.is_unsafe().then(|| UNSAFE_WARNING.to_owned()),
         key: Hex(key.verifying_bytes()),

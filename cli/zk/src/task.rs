@@ -3,9 +3,11 @@
 use std::fmt;
 
 use pyralog_setup::{CircuitKey, ImportError, ProveError, import_zkey};
+use pyralog_zk::column_range::ColumnRangeCircuit;
 use pyralog_zk::groth16::PROOF_BYTES;
 use pyralog_zk::progress::{ProgressCallback, Step};
 use pyralog_zk::quorum::QuorumCircuit;
+use pyralog_zk::rollup::RollupCircuit;
 use pyralog_zk::sealed_bid::SealedBidCircuit;
 use pyralog_zk::stark::append::{self, LogHead, Record};
 use pyralog_zk::stark::linkage::{self, ChainPoint, Header};
@@ -28,6 +30,8 @@ pub(crate) enum SnarkTask {
     Transfer(Box<TransferCircuit>),
     SealedBid(Box<SealedBidCircuit>),
     Quorum(QuorumCircuit),
+    Rollup(RollupCircuit),
+    ColumnRange(ColumnRangeCircuit),
 }
 
 /// Inputs of an execution trace.
@@ -76,6 +80,8 @@ impl SnarkTask {
             Self::Transfer(circuit) => import_zkey(zkey, *circuit.clone(), rng),
             Self::SealedBid(circuit) => import_zkey(zkey, *circuit.clone(), rng),
             Self::Quorum(circuit) => import_zkey(zkey, circuit.clone(), rng),
+            Self::Rollup(circuit) => import_zkey(zkey, circuit.clone(), rng),
+            Self::ColumnRange(circuit) => import_zkey(zkey, circuit.clone(), rng),
         }
     }
 
@@ -91,6 +97,8 @@ impl SnarkTask {
             Self::Transfer(circuit) => key.prove_with_progress(*circuit, &mut rng, watch),
             Self::SealedBid(circuit) => key.prove_with_progress(*circuit, &mut rng, watch),
             Self::Quorum(circuit) => key.prove_with_progress(circuit, &mut rng, watch),
+            Self::Rollup(circuit) => key.prove_with_progress(circuit, &mut rng, watch),
+            Self::ColumnRange(circuit) => key.prove_with_progress(circuit, &mut rng, watch),
         };
         proof.map_err(ProvingError::Snark)
     }

@@ -50,7 +50,7 @@ keys! {
 }
 
 /// Planned consensus kinds without an implementation.
-const PLANNED_KINDS: [&str; 9] = [
+const PLANNED_KINDS: [&str; 7] = [
     "pos",
     "pow",
     "raft",
@@ -58,8 +58,6 @@ const PLANNED_KINDS: [&str; 9] = [
     "pow-pos",
     "pos-pow-fallback",
     "zoned",
-    "snark-rollup",
-    "stark-rollup",
 ];
 
 /// Reads all readable fields. Returns `None` if the document has another format version,
@@ -159,6 +157,9 @@ fn read_consensus(root: &Section<'_>, report: &mut ErrorCollector<'_>) -> Option
 fn parse_kind(text: &str) -> Result<ConsensusKind, Problem> {
     if let Some(kind) = PLANNED_KINDS.into_iter().find(|planned| *planned == text) {
         return Err(Problem::PlannedKind { kind });
+    }
+    if ["snark-rollup", "stark-rollup"].contains(&text) {
+        return Err(Problem::RollupKind);
     }
     let mut kinds = ConsensusKind::ALL.into_iter();
     kinds

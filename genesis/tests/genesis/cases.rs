@@ -194,6 +194,7 @@ fn consensus_cases() -> Vec<Case> {
         "kind = \"tendermint\"",
         &[
             ("PlannedKind", "kind = \"pos-pow-fallback\""),
+            ("RollupKind", "kind = \"snark-rollup\""),
             ("UnknownKind", "kind = \"paxos\""),
             ("WrongType", "kind = 3"),
         ],

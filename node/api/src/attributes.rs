@@ -11,7 +11,9 @@ use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::zk::StatementId;
-use pyralog_primitives::{Address, Amount, Hash, LeafCount, LeafIndex, ProposalId};
+use pyralog_primitives::{
+    Address, Amount, Hash, LeafCount, LeafIndex, ProposalId, RollupAccountId,
+};
 use serde_json::{Map, Value};
 
 /// Prefix of bytes in hex.
@@ -36,7 +38,8 @@ pub fn attribute_text(attribute: &Attribute) -> Option<String> {
             let amount: Amount = borsh::from_slice(bytes).ok()?;
             Some(amount.get().to_string())
         }
-        "namespace" | "journal" => decode::<Name>(bytes),
+        "namespace" | "journal" | "rollup" | "auction" | "log" => decode::<Name>(bytes),
+        "account" => decode::<RollupAccountId>(bytes),
         "key" => {
             let key: Key = borsh::from_slice(bytes).ok()?;
             Some(key_text(&key))

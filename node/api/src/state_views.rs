@@ -1,14 +1,19 @@
 //! Response types about the state.
 
 use pyralog_chain::shielded::ShieldedPool;
-use pyralog_chain::{ChainConfig, StatementIds, ValidatorSets, membership};
+use pyralog_chain::{
+    ChainConfig, StatementIds, ValidatorSets, auction, membership, rollup, storage, verified_log,
+};
 use pyralog_primitives::action::Key;
 use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::rollup::RollupOperations;
 use pyralog_primitives::state::{self, StateKey};
 use pyralog_primitives::validator_set_proof::ValidatorSetTransition;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::zk::{CompactAction, FieldElement, Relation, StatementId};
-use pyralog_primitives::{Address, Amount, Compute, Hash, Height, LeafCount, Nonce};
+use pyralog_primitives::{
+    Address, Amount, Compute, Hash, Height, LeafCount, Nonce, RollupAccountId,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -127,6 +132,15 @@ pub fn state_json(key: &StateKey, value: &[u8]) -> Option<Value> {
         StateKey::Statement { .. } => json::<Relation>(value),
         StateKey::ShieldedPool => json::<ShieldedPool>(value),
         StateKey::ShieldedAction { .. } => json::<CompactAction>(value),
+        StateKey::Rollup { .. } => json::<rollup::RollupState>(value),
+        StateKey::RollupAccount { .. } => json::<rollup::RegisteredAccount>(value),
+        StateKey::RollupAccountId { .. } => json::<RollupAccountId>(value),
+        StateKey::RollupRequest { .. } => json::<rollup::PriorityRequest>(value),
+        StateKey::RollupBatch { .. } => json::<RollupOperations>(value),
+        StateKey::Auction { .. } => json::<auction::AuctionState>(value),
+        StateKey::Bid { .. } => json::<FieldElement>(value),
+        StateKey::StorageChallenge { .. } => json::<storage::Challenge>(value),
+        StateKey::VerifiedLog { .. } => json::<verified_log::VerifiedLog>(value),
         StateKey::VerifiedClaim { .. } | StateKey::NoteRoot { .. } | StateKey::Nullifier { .. } => {
             json::<Height>(value)
         }

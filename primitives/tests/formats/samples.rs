@@ -1,6 +1,7 @@
 //! Deterministic sample values of every encoded type.
 
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
+use pyralog_primitives::auction::AuctionAction;
 use pyralog_primitives::block::{Block, Header, Seal, evidence_root, tx_root};
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
@@ -10,12 +11,16 @@ use pyralog_primitives::merkle::{
     ConsistencyProof, Extension, InclusionProof, MountainRange, Peaks,
 };
 use pyralog_primitives::receipt::{Attribute, Event, Outcome, Receipt};
+use pyralog_primitives::rollup::{
+    RollupAction, RollupBatch, RollupKey, RollupOperation, RollupProof, RollupTransaction,
+};
 use pyralog_primitives::staking::{Registration, StakingAction};
 use pyralog_primitives::state::{
     AccountState, ChainState, JournalState, MissedBlocksState, NamespaceState, NotarizationState,
     OffenceState, StateKey,
 };
 use pyralog_primitives::state_proof::{FoundLeaf, StateProof};
+use pyralog_primitives::storage::{Opening, StorageAction};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::validator_set_proof::{ValidatorSetProof, ValidatorSetTransition};
 use pyralog_primitives::validators::{Validator, ValidatorSet};
@@ -25,9 +30,10 @@ use pyralog_primitives::zk::{
     ShieldedKind, ShieldedOutput, StatementId,
 };
 use pyralog_primitives::{
-    Amount, BlockCount, BlockId, Compute, Domain, FailureCode, GenesisHash, Height, LeafCount,
-    LeafIndex, Nonce, ParameterValue, ParametersHash, ProposalId, Round, SecretKey, SignBytes,
-    StateRoot, TimestampMs, VotingPower, WorkNonce,
+    Amount, BlockCount, BlockId, Compute, Domain, DurationMs, FailureCode, GenesisHash, Hash,
+    Height, LeafCount, LeafIndex, Nonce, ParameterValue, ParametersHash, ProposalId,
+    RollupAccountId, Round, SecretKey, SignBytes, Signature, StateRoot, TimestampMs, VotingPower,
+    WorkNonce,
 };
 
 pub(crate) fn genesis() -> GenesisHash {
@@ -243,6 +249,147 @@ pub(crate) fn zk_body() -> TransactionBody {
     let verifications = proofs.map(|proof| Action::VerifyProof { statement, proof });
     TransactionBody {
         actions: List::new([&shielded[..], &verifications, &proposals].concat()).unwrap(),
+        work: None,
+        ..body()
+    }
+}
+
+fn rollup_actions() -> [RollupAction; 6] {
+    let (statement, amount, period) = (StatementId::new(7), Amount::new(8), DurationMs::new(9));
+    let proof = Groth16Proof::new([6; 128]);
+    let (from, to, hash) = (
+        RollupAccountId::new(1),
+        RollupAccountId::new(2),
+        Hash::new([3; 32]),
+    );
+    let transaction = |to| {
+        RollupOperation::Transaction(RollupTransaction {
+            from,
+            to,
+            amount,
+            fee: Amount::new(4),
+            nonce: Nonce::new(5),
+        })
+    };
+    let operations = vec![
+        RollupOperation::Deposit { to, amount },
+        RollupOperation::ForcedWithdrawal { from, amount },
+        transaction(Some(to)),
+        transaction(None),
+    ];
+    let operations = List::new(operations).unwrap();
+    let batch = |proof| {
+        RollupAction::SubmitBatch(RollupBatch {
+            index: LeafIndex::new(1),
+            operations: operations.clone(),
+            root: hash,
+            proof,
+        })
+    };
+    let bytes = || Bytes::new(vec![2]).unwrap();
+    [
+        RollupAction::Create {
+            statement,
+            inclusion_delay: period,
+            request_fee: amount,
+        },
+        RollupAction::Register {
+            key: RollupKey::new([1; 32]),
+        },
+        RollupAction::Deposit { amount },
+        RollupAction::ForceWithdrawal,
+        batch(RollupProof::Snark(Box::new(proof))),
+        batch(RollupProof::Stark {
+            signatures: List::new(vec![Signature::new([1; 64])]).unwrap(),
+            proof: bytes(),
+        }),
+    ]
+}
+
+/// Returns a body with every action of rollups, auctions, storage audits and verified logs. It shows the
+/// format, and is not valid.
+pub(crate) fn proof_applications_body() -> TransactionBody {
+    let (statement, amount, period) = (StatementId::new(7), Amount::new(8), DurationMs::new(9));
+    let (name, proof) = (|| Name::new("a").unwrap(), Groth16Proof::new([6; 128]));
+    let (rollup, hash, bytes) = (rollup_actions(), Hash::new([3; 32]), || {
+        Bytes::new(vec![2]).unwrap()
+    });
+    let auction = [
+        AuctionAction::Open {
+            statement,
+            reserve: Amount::new(1),
+            collateral: amount,
+            bidding_period: period,
+            reveal_period: DurationMs::new(2),
+        },
+        AuctionAction::Bid {
+            commitment: FieldElement::new([1; 32]),
+            proof,
+        },
+        AuctionAction::Reveal { amount, proof },
+        AuctionAction::Concede {
+            bound: amount,
+            proof,
+        },
+        AuctionAction::Settle,
+    ];
+    let inclusion = InclusionProof {
+        count: LeafCount::new(2),
+        index: LeafIndex::new(1),
+        path: List::new(vec![hash]).unwrap(),
+    };
+    let openings = List::new(vec![Opening {
+        entry: Bytes::new(vec![1]).unwrap(),
+        proof: inclusion,
+    }])
+    .unwrap();
+    let storage = [
+        StorageAction::Challenge { salt: hash },
+        StorageAction::Respond {
+            auditor: key(2).public_key().address(),
+            openings,
+        },
+    ];
+    let relations = [
+        Relation::SnarkRollup {
+            key: Bytes::new(vec![9]).unwrap(),
+        },
+        Relation::StarkRollup,
+    ];
+
+    let mut actions = Vec::new();
+    actions.extend(rollup.map(|action| Action::Rollup {
+        rollup: name(),
+        action: Box::new(action),
+    }));
+    actions.extend(auction.map(|action| Action::Auction {
+        auction: name(),
+        action: Box::new(action),
+    }));
+    actions.extend(storage.map(|action| Action::Storage {
+        journal: name(),
+        action: Box::new(action),
+    }));
+    let proof = ProofWithInputs::Stark {
+        inputs: Bytes::new(vec![1]).unwrap(),
+        proof: bytes(),
+    };
+    actions.push(Action::AppendBatch {
+        log: name(),
+        statement,
+        proof,
+    });
+    actions.extend(relations.map(|relation| {
+        Action::Governance(GovernanceAction::SubmitProposal {
+            title: "title".parse().unwrap(),
+            content: Box::new(ProposalContent::RegisterStatement {
+                statement,
+                relation,
+            }),
+        })
+    }));
+    TransactionBody {
+        actions: List::new(actions).unwrap(),
         work: None,
         ..body()
     }
@@ -553,6 +700,12 @@ pub(crate) fn state_keys() -> Vec<(&'static str, StateKey)> {
             },
         ),
         (
+            "state_key_verified_log",
+            StateKey::VerifiedLog {
+                log: Name::new("a").unwrap(),
+            },
+        ),
+        (
             "state_key_nullifier",
             StateKey::Nullifier {
                 nullifier: FieldElement::new([2; 32]),
@@ -663,7 +816,7 @@ pub(crate) fn journal_proof() -> ChainProof {
         journal: proof,
     };
     let mut header = block().header;
-    header.state_root = StateRoot::new(pyralog_primitives::Hash::new(root));
+    header.state_root = StateRoot::new(Hash::new(root));
     let certificate = quorum_certificate(header.height, header.id());
     ChainProof::new(claim, header, certificate)
 }
@@ -686,6 +839,11 @@ macro_rules! for_each_sample {
             "transaction_body_of_zk",
             TransactionBody,
             samples::zk_body()
+        );
+        $visit!(
+            "transaction_body_of_proof_applications",
+            TransactionBody,
+            samples::proof_applications_body()
         );
         $visit!(
             "validator_set_proof",

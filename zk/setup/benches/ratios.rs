@@ -175,7 +175,9 @@ fn shielded_transfer() {
         || floor.run(),
     );
     let (verifying_key, proof) = (verifying_key(&key), prove());
-    compare_batch(&verifying_key, &proof, &public);
+    compare_batch(&verifying_key, &proof, &public, BATCH_COUNT_MAX, Some(4.0));
+    // The batch size of the mempool.
+    compare_batch(&verifying_key, &proof, &public, 32, None);
     compare_to_limit(
         &Limit {
             name: "Groth16, shielded transfer, verified",
@@ -190,24 +192,30 @@ fn shielded_transfer() {
     );
 }
 
-/// Compares the largest batch with proofs verified one by one, which are few enough to
+/// Compares a batch with proofs verified one by one, which are few enough to
 /// keep a round short.
-fn compare_batch(verifying_key: &VerifyingKey, proof: &[u8], public: &Transfer) {
+fn compare_batch(
+    verifying_key: &VerifyingKey,
+    proof: &[u8],
+    public: &Transfer,
+    size: usize,
+    floor: Option<f64>,
+) {
     let (proof, inputs) = (Proof::decode(proof), public.inputs());
     let proof = proof.expect("it is a good proof");
     let claim = Claim {
         proof: &proof,
         inputs: &inputs,
     };
-    let claims = vec![claim; BATCH_COUNT_MAX];
-    let alone = &claims[..128];
+    let claims = vec![claim; size];
+    let alone = &claims[..size.min(128)];
     let count = |claims: &[Claim<'_>]| u32::try_from(claims.len()).expect("there are few");
     compare_smaller_reference(
         &Comparison {
-            name: "Groth16, 1,024 shielded transfers verified at once",
+            name: &format!("Groth16, {size} shielded transfers verified at once"),
             reference: "one after the other",
             units: count(&claims),
-            floor: Some(4.0),
+            floor,
             goal: None,
         },
         count(alone),

@@ -17,6 +17,11 @@ use rand_core::CryptoRng;
 use crate::circom::CircomReduction;
 use crate::constraints::{CircuitHash, Constraints, synthesize};
 
+/// Circuit with its witness. The trait lets callers name the bound without the proof libraries.
+pub trait Circuit: ConstraintSynthesizer<Fr> + Clone {}
+
+impl<C: ConstraintSynthesizer<Fr> + Clone> Circuit for C {}
+
 /// Origin of a key. It decides which QAP reduction the prover uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {

@@ -47,7 +47,7 @@ mod zkey;
 mod zkey_reader;
 
 pub use constraints::{CircuitHash, Constraints};
-pub use key::{CircuitKey, ProveError};
+pub use key::{Circuit, CircuitKey, ProveError};
 pub use key_file::{KEY_FILE_BYTES_MAX, KeyFileError};
 pub use unsafe_setup::{DevCircuit, ExpectedHashes, unsafe_setup};
 pub use zkey::{ImportError, import_zkey};

@@ -49,14 +49,14 @@ fn each_circuit_matches_the_hash_recorded_for_its_key() {
     );
 }
 
-/// Generates the keys of the circuits. The quorum circuits take long, so they are included
+/// Generates the keys of the circuits. Most take long, so they are included
 /// only if `PYRALOG_SETUP=all` is set.
 fn generate_keys() -> Vec<(DevCircuit, CircuitKey)> {
     let is_all = std::env::var_os("PYRALOG_SETUP").is_some();
-    let [transfer, _, quorum, hundred] = DevCircuit::ALL;
+    let [transfer, _, others @ ..] = DevCircuit::ALL;
     let mut made = vec![(DevCircuit::SealedBid, BID_KEY.clone())];
-    let quorums = [quorum, hundred].into_iter().filter(|_| is_all);
-    for circuit in std::iter::once(transfer).chain(quorums) {
+    let others = others.into_iter().filter(|_| is_all);
+    for circuit in std::iter::once(transfer).chain(others) {
         made.push((circuit, unsafe_setup(circuit).unwrap()));
     }
     made

@@ -10,8 +10,10 @@ use ark_groth16::Groth16;
 use ark_relations::gr1cs::{ConstraintSynthesizer, SynthesisError};
 use ark_std::rand::{Error, RngCore};
 use pyralog_primitives::{Domain, Hash};
+use pyralog_zk::column_range::ColumnRangeCircuit;
 use pyralog_zk::groth16::{KeyHash, UNSAFE_KEYS};
 use pyralog_zk::quorum::{QuorumCircuit, SlotCount};
+use pyralog_zk::rollup::RollupCircuit;
 use pyralog_zk::sealed_bid::SealedBidCircuit;
 use pyralog_zk::transfer::TransferCircuit;
 
@@ -30,6 +32,10 @@ pub enum DevCircuit {
     /// Quorum of a set with a hundred slots. Its key takes half a minute of one core and
     /// 1.4 GB of memory to generate.
     QuorumOfHundred,
+    /// Batch of a SNARK rollup.
+    RollupBatch,
+    /// Range proof of a column.
+    ColumnRange,
 }
 
 /// Expected hashes of a circuit and its key.
@@ -43,11 +49,13 @@ pub struct ExpectedHashes {
 
 impl DevCircuit {
     /// All circuits, in the order of [`UNSAFE_KEYS`].
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 6] = [
         Self::Transfer,
         Self::SealedBid,
         Self::QuorumOfFour,
         Self::QuorumOfHundred,
+        Self::RollupBatch,
+        Self::ColumnRange,
     ];
 
     /// Returns the name.
@@ -57,6 +65,8 @@ impl DevCircuit {
             Self::SealedBid => "sealed bid",
             Self::QuorumOfFour => "quorum of four",
             Self::QuorumOfHundred => "quorum of a hundred",
+            Self::RollupBatch => "rollup batch",
+            Self::ColumnRange => "column range",
         }
     }
 
@@ -85,6 +95,8 @@ impl ConstraintSynthesizer<Fr> for DevCircuit {
             Self::SealedBid => SealedBidCircuit::blank().generate_constraints(system),
             Self::QuorumOfFour => quorum_of(4).generate_constraints(system),
             Self::QuorumOfHundred => quorum_of(100).generate_constraints(system),
+            Self::RollupBatch => RollupCircuit::sample().generate_constraints(system),
+            Self::ColumnRange => ColumnRangeCircuit::sample().generate_constraints(system),
         }
     }
 }
@@ -159,7 +171,7 @@ impl RngCore for DeterministicRng {
 
 /// Recorded circuit hashes, in the order of [`DevCircuit::ALL`]. Change them only on
 /// purpose, together with the keys.
-const CIRCUITS: [Hash; 4] = [
+const CIRCUITS: [Hash; 6] = [
     Hash::new([
         0x51, 0xa1, 0x58, 0x53, 0x80, 0xa5, 0x65, 0x06, 0xee, 0xe3, 0x48, 0x5d, 0xd5, 0xe2, 0xd6,
         0xbc, 0x5e, 0x71, 0x2b, 0x1a, 0x85, 0x1e, 0x7a, 0x42, 0x77, 0xe5, 0xe0, 0xdd, 0x4e, 0x1a,
@@ -179,5 +191,15 @@ const CIRCUITS: [Hash; 4] = [
         0xad, 0xa8, 0xdb, 0xe4, 0xfe, 0x89, 0x39, 0x2e, 0xd6, 0xa7, 0x85, 0x09, 0x0d, 0x81, 0xfa,
         0xdb, 0xd7, 0x74, 0x85, 0x46, 0xf9, 0x34, 0xca, 0x26, 0xf5, 0x48, 0xe6, 0xd0, 0xd4, 0x22,
         0xdd, 0x35,
+    ]),
+    Hash::new([
+        0xb7, 0x16, 0x2c, 0xac, 0x1a, 0x8c, 0x48, 0x8c, 0x38, 0xe8, 0x7b, 0xa2, 0x1e, 0x41, 0x08,
+        0xa2, 0x80, 0xd9, 0x57, 0x4a, 0x5d, 0x79, 0x8e, 0x07, 0x32, 0xa8, 0xe9, 0xad, 0x16, 0xcc,
+        0x04, 0x07,
+    ]),
+    Hash::new([
+        0x40, 0xb4, 0x52, 0x18, 0x88, 0xab, 0xfe, 0x94, 0xda, 0xd4, 0xc1, 0xcd, 0xb3, 0x90, 0x97,
+        0xa4, 0xa5, 0x8a, 0x88, 0x41, 0xdf, 0x1c, 0x13, 0xd8, 0x15, 0x51, 0x26, 0xff, 0x30, 0x74,
+        0x79, 0x47,
     ]),
 ];

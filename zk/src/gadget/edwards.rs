@@ -16,7 +16,7 @@ use ark_r1cs_std::fields::FieldVar;
 use ark_relations::gr1cs::SynthesisError;
 
 use super::{FrVar, System};
-use crate::baby_jubjub::Point;
+use crate::baby_jubjub::{Point, X_SCALE};
 
 const CURVE_D: Fr = EdwardsConfig::COEFF_D;
 
@@ -31,6 +31,14 @@ pub(crate) struct PointGadget {
 }
 
 impl PointGadget {
+    /// Converts the coordinates of circomlib.
+    pub(crate) fn from_circomlib(x: &FrVar, y: &FrVar) -> Self {
+        Self {
+            x: x * *X_SCALE,
+            y: y.clone(),
+        }
+    }
+
     /// Enforces that the point is on the curve, with three constraints.
     pub(crate) fn enforce_on_curve(&self) -> Result<(), SynthesisError> {
         let (x_square, y_square) = (self.x.square()?, self.y.square()?);

@@ -12,9 +12,9 @@ use super::key::{KeyError, KeyHash};
 /// Prefix of the chain id of development networks.
 pub const UNSAFE_CHAIN_PREFIX: &str = "dev-";
 
-/// Keys derived from the public seed: of the shielded transfer, the sealed bid, and the
-/// quorums of four and of a hundred.
-pub const UNSAFE_KEYS: [KeyHash; 4] = [
+/// Keys derived from the public seed: of the shielded transfer, the sealed bid, the
+/// quorums of four and of a hundred, the rollup batch, and the column range.
+pub const UNSAFE_KEYS: [KeyHash; 6] = [
     KeyHash::new(Hash::new([
         0x26, 0xaf, 0xee, 0x77, 0x16, 0x11, 0x4e, 0x0a, 0x70, 0x90, 0x40, 0x11, 0x34, 0x8c, 0x33,
         0x0f, 0xa9, 0x82, 0x0d, 0xb3, 0x2f, 0x7f, 0xef, 0x0c, 0x64, 0x13, 0x91, 0x91, 0x3c, 0xbb,
@@ -35,14 +35,27 @@ pub const UNSAFE_KEYS: [KeyHash; 4] = [
         0xe1, 0x9b, 0x35, 0xd1, 0x30, 0xe4, 0xe9, 0x9f, 0x4c, 0x15, 0xf7, 0x59, 0x1b, 0xd4, 0xc8,
         0x00, 0x83,
     ])),
+    KeyHash::new(Hash::new([
+        0x63, 0xde, 0x81, 0x48, 0x0c, 0xfe, 0xe1, 0x78, 0x98, 0x72, 0x6d, 0x44, 0x54, 0x3e, 0x0e,
+        0x24, 0xac, 0x9e, 0xbd, 0xe3, 0xf3, 0xea, 0x2e, 0xf6, 0x1f, 0xef, 0x60, 0xb5, 0x9b, 0x41,
+        0x4d, 0xba,
+    ])),
+    KeyHash::new(Hash::new([
+        0xa8, 0xa6, 0xf0, 0x89, 0x0c, 0x00, 0x56, 0x0c, 0xf6, 0xb0, 0x97, 0xb0, 0x1e, 0x29, 0x39,
+        0xee, 0x3d, 0x3c, 0xe6, 0x1c, 0xee, 0x36, 0x15, 0xa5, 0x52, 0x50, 0x85, 0xe3, 0x9a, 0x1d,
+        0x46, 0xea,
+    ])),
 ];
 
-/// Returns the encodings of the first three [`UNSAFE_KEYS`], which development networks register.
-pub fn development_keys() -> [Vec<u8>; 3] {
+/// Returns the encodings of the [`UNSAFE_KEYS`] that development networks register: all but the quorum of
+/// a hundred.
+pub fn development_keys() -> [Vec<u8>; 5] {
     let texts = [
         include_str!("development_keys/shielded-transfer.hex"),
         include_str!("development_keys/sealed-bid.hex"),
         include_str!("development_keys/quorum-of-four.hex"),
+        include_str!("development_keys/rollup-batch.hex"),
+        include_str!("development_keys/column-range.hex"),
     ];
     texts.map(|text| decode_hex(text.trim_end()).expect("the embedded keys are valid hex"))
 }
@@ -62,6 +75,6 @@ mod tests {
     #[test]
     fn development_keys_are_listed_as_unsafe() {
         let hashes = development_keys().map(|key| KeyHash::of(&key));
-        assert_eq!(hashes, UNSAFE_KEYS[..3]);
+        assert_eq!(hashes, [0, 1, 2, 4, 5].map(|index| UNSAFE_KEYS[index]));
     }
 }

@@ -12,14 +12,11 @@ use ark_relations::gr1cs::{ConstraintSynthesizer, SynthesisError};
 
 use super::relation::Quorum;
 use super::set::{AttestationSet, SlotCount, first_link};
-use crate::baby_jubjub::{Point, X_SCALE};
-use crate::eddsa::{Attestation, challenge_hash};
-use crate::gadget::edwards::{FixedBase, PointGadget, SCALAR_BITS};
+use crate::baby_jubjub::Point;
+use crate::eddsa::Attestation;
+use crate::gadget::eddsa::{SignatureGadget, SignatureInputs, SignatureRule, SignatureWires};
 use crate::gadget::poseidon::PoseidonGadget;
-use crate::gadget::{
-    ConstraintRecorder, FIELD_BITS, FrVar, RuleRanges, System, enforce_below_order, low_bits,
-    pack_bits, to_bits,
-};
+use crate::gadget::{ConstraintRecorder, FrVar, RuleRanges, System, low_bits, pack_bits};
 use crate::poseidon::Purpose;
 
 /// Number of bits of the margin: three times the power of signers minus two times the
@@ -35,22 +32,8 @@ pub(super) enum Rule {
     Flag(usize),
     /// The power of a signer is counted.
     Counted(usize),
-    /// R of the signature is on the curve.
-    OnCurve(usize),
-    /// The challenge is the hash of R, key and message.
-    ChallengeHash(usize),
-    /// The bits of the challenge are 0 or 1.
-    ChallengeBits(usize),
-    /// The bits add up to the challenge.
-    ChallengeSum(usize),
-    /// The bits are canonical: they represent a number below the field order.
-    ChallengeBelow(usize),
-    /// The bits of S are 0 or 1.
-    ResponseBits(usize),
-    /// The additions of curve points are correct.
-    Points(usize),
-    /// The signature equation holds if the member signed.
-    Equation(usize),
+    /// The signature is valid if the member signed.
+    Signature(usize, SignatureRule),
     /// The hash of the set equals the public input.
     Set,
     /// The bits of the margin are 0 or 1.
@@ -74,9 +57,7 @@ pub(super) struct SlotWires {
     pub(super) key: [Fr; 2],
     pub(super) power: Fr,
     pub(super) flag: Fr,
-    pub(super) r: [Fr; 2],
-    pub(super) challenge: Vec<Fr>,
-    pub(super) response: Vec<Fr>,
+    pub(super) signature: SignatureWires,
 }
 
 impl Wires {
@@ -107,16 +88,11 @@ impl Wires {
 
 impl SlotWires {
     fn new(key: Point, power: Fr, attestation: Option<Attestation>, message: Fr) -> Self {
-        // A member that did not sign has an arbitrary point R.
-        let parts = attestation.as_ref().map(Attestation::parts);
-        let (r, s) = parts.unwrap_or((Point::base(), 0.into()));
         Self {
             key: [key.x(), key.y()],
             power,
-            flag: Fr::from(u64::from(parts.is_some())),
-            r: [r.x(), r.y()],
-            challenge: to_bits(challenge_hash(r, key, message)),
-            response: low_bits(s, SCALAR_BITS),
+            flag: Fr::from(attestation.is_some()),
+            signature: SignatureWires::new(key, message, attestation.as_ref()),
         }
     }
 
@@ -125,9 +101,7 @@ impl SlotWires {
             key: [Fr::ZERO; 2],
             power: Fr::ZERO,
             flag: Fr::ZERO,
-            r: [Fr::ZERO; 2],
-            challenge: vec![Fr::ZERO; FIELD_BITS],
-            response: vec![Fr::ZERO; SCALAR_BITS],
+            signature: SignatureWires::blank(),
         }
     }
 }
@@ -168,6 +142,7 @@ impl QuorumCircuit {
     pub(super) fn constrain(&self, system: &System) -> Result<RuleRanges<Rule>, SynthesisError> {
         let wires = &self.0;
         let mut builder = Builder::new(system);
+        let signatures = SignatureGadget::new();
         let set = builder.recorder.alloc_input(wires.set)?;
         let message = builder.recorder.alloc_input(wires.message)?;
         let slots = SlotCount::new(wires.slots.len()).expect("a set has a valid number of slots");
@@ -180,7 +155,13 @@ impl QuorumCircuit {
             builder.recorder.end_rule(Rule::Flag(index));
             let counted = &flag * &member.power;
             builder.recorder.end_rule(Rule::Counted(index));
-            builder.constrain_signature(index, slot, &member, &flag, &message)?;
+            let inputs = SignatureInputs {
+                key: [&member.x, &member.y],
+                message: &message,
+                is_signed: &flag,
+            };
+            let rule = |rule| Rule::Signature(index, rule);
+            signatures.enforce_valid(&mut builder.recorder, rule, &slot.signature, &inputs)?;
             margin += counted * Fr::from(3) - member.power * Fr::from(2);
             link = member.link;
         }
@@ -210,8 +191,6 @@ struct MemberGadget {
 struct Builder {
     recorder: ConstraintRecorder<Rule>,
     member_hash: PoseidonGadget,
-    challenge_hash: PoseidonGadget,
-    base: FixedBase,
 }
 
 impl Builder {
@@ -219,8 +198,6 @@ impl Builder {
         Self {
             recorder: ConstraintRecorder::new(system),
             member_hash: PoseidonGadget::new(Purpose::Member),
-            challenge_hash: PoseidonGadget::circomlib(5),
-            base: FixedBase::new(),
         }
     }
 
@@ -239,67 +216,5 @@ impl Builder {
         let link = self.member_hash.hash(&[link, &x, &y, &power])?;
         self.recorder.end_rule(Rule::MemberHash(index));
         Ok(MemberGadget { x, y, power, link })
-    }
-
-    /// Enforces that the signature is valid for the member and the message if the flag is
-    /// 1.
-    fn constrain_signature(
-        &mut self,
-        index: usize,
-        wires: &SlotWires,
-        member: &MemberGadget,
-        flag: &FrVar,
-        message: &FrVar,
-    ) -> Result<(), SynthesisError> {
-        let [x, y] = wires.r;
-        let (x, y) = (
-            self.recorder.alloc_witness(x)?,
-            self.recorder.alloc_witness(y)?,
-        );
-        let r = PointGadget {
-            x: &x * *X_SCALE,
-            y: y.clone(),
-        };
-        r.enforce_on_curve()?;
-        self.recorder.end_rule(Rule::OnCurve(index));
-        let inputs = [&x, &y, &member.x, &member.y, message];
-        let hash = self.challenge_hash.hash(&inputs)?;
-        self.recorder.end_rule(Rule::ChallengeHash(index));
-        let challenge = self.recorder.alloc_bits(&wires.challenge)?;
-        self.recorder.end_rule(Rule::ChallengeBits(index));
-        pack_bits(&challenge).enforce_equal(&hash)?;
-        self.recorder.end_rule(Rule::ChallengeSum(index));
-        enforce_below_order(&challenge)?;
-        self.recorder.end_rule(Rule::ChallengeBelow(index));
-        let response = self.recorder.alloc_bits(&wires.response)?;
-        self.recorder.end_rule(Rule::ResponseBits(index));
-        let [left, right] = self.sides(&r, member, &challenge, &response)?;
-        self.recorder.end_rule(Rule::Points(index));
-        let zero = FrVar::constant(Fr::ZERO);
-        (left.x - right.x).mul_equals(flag, &zero)?;
-        (left.y - right.y).mul_equals(flag, &zero)?;
-        self.recorder.end_rule(Rule::Equation(index));
-        Ok(())
-    }
-
-    /// Computes both sides of the signature equation: `S·B` and `R + 8·h·A`.
-    fn sides(
-        &self,
-        r: &PointGadget,
-        member: &MemberGadget,
-        challenge: &[FrVar],
-        response: &[FrVar],
-    ) -> Result<[PointGadget; 2], SynthesisError> {
-        let system = self.recorder.system();
-        let key = PointGadget {
-            x: &member.x * *X_SCALE,
-            y: member.y.clone(),
-        };
-        let mut product = key.times(challenge, system)?;
-        for _ in 0..3 {
-            product = product.double(system)?;
-        }
-        let left = self.base.times(response, system)?;
-        Ok([left, r.add(&product, system)?])
     }
 }

@@ -19,6 +19,7 @@ use super::*;
 use crate::baby_jubjub::Point;
 use crate::eddsa::AttestationKey;
 use crate::field::encode_field_element;
+use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 use crate::gadget::{low_bits, to_bits};
 
@@ -70,9 +71,15 @@ fn set_bits(filled: &mut TestCircuit<Rule>, bits: Rule, sum: Rule) {
 /// as possible.
 fn forge(filled: &mut TestCircuit<Rule>, row: usize) {
     filled.forge(row);
-    let behind = filled.range(Rule::ChallengeSum(1)).start;
+    let behind = filled
+        .range(Rule::Signature(1, SignatureRule::ChallengeSum))
+        .start;
     if row < behind {
-        set_bits(filled, Rule::ChallengeBits(1), Rule::ChallengeSum(1));
+        set_bits(
+            filled,
+            Rule::Signature(1, SignatureRule::ChallengeBits),
+            Rule::Signature(1, SignatureRule::ChallengeSum),
+        );
         filled.solve(behind..filled.range(Rule::Margin).end);
     }
     set_bits(filled, Rule::MarginBits, Rule::Margin);
@@ -98,7 +105,11 @@ impl ForgedConstraints {
 /// Forges all constraints that determine a wire.
 fn forge_determined_wires(forged: &mut ForgedConstraints) {
     let honest = test_circuit(&wires(false));
-    for rule in [Rule::MemberHash(1), Rule::ChallengeHash(1), Rule::Points(1)] {
+    for rule in [
+        Rule::MemberHash(1),
+        Rule::Signature(1, SignatureRule::ChallengeHash),
+        Rule::Signature(1, SignatureRule::Points),
+    ] {
         let rows = honest.determining_rows(rule);
         assert_eq!(rows.len(), honest.range(rule).len(), "{rule:?}");
         for row in rows.into_iter().step_by(step()) {
@@ -134,8 +145,8 @@ fn with_invalid_bit(honest: &TestCircuit<Rule>, rule: Rule, index: usize) -> Tes
 fn forge_bits(forged: &mut ForgedConstraints) {
     let honest = test_circuit(&wires(false));
     for rule in [
-        Rule::ChallengeBits(1),
-        Rule::ResponseBits(1),
+        Rule::Signature(1, SignatureRule::ChallengeBits),
+        Rule::Signature(1, SignatureRule::ResponseBits),
         Rule::MarginBits,
     ] {
         for (index, row) in honest.range(rule).enumerate().step_by(step()) {
@@ -164,12 +175,14 @@ fn forge_bits(forged: &mut ForgedConstraints) {
 /// that of a curve point.
 fn forge_curve(forged: &mut ForgedConstraints) {
     let honest = test_circuit(&wires(false));
-    let rows: Vec<usize> = honest.range(Rule::OnCurve(1)).collect();
+    let rows: Vec<usize> = honest
+        .range(Rule::Signature(1, SignatureRule::OnCurve))
+        .collect();
     let [x_square, y_square, product, equal] = rows[..].try_into().unwrap();
     for (changed, row) in [(0, x_square), (1, y_square), (0, product), (0, equal)] {
         let mut wires = wires(false);
-        wires.slots[1].r[changed] += Fr::ONE;
-        wires.slots[1].challenge = to_bits(challenge(&wires));
+        wires.slots[1].signature.r[changed] += Fr::ONE;
+        wires.slots[1].signature.challenge = to_bits(challenge(&wires));
         let mut other = test_circuit(&wires);
         if row == product {
             other.solve_wire(other.determined_wire(row), equal);
@@ -178,7 +191,7 @@ fn forge_curve(forged: &mut ForgedConstraints) {
             other.values[wire] = honest.values[wire];
             other.solve(product..equal);
         }
-        forged.add(&other, Rule::OnCurve(1), row);
+        forged.add(&other, Rule::Signature(1, SignatureRule::OnCurve), row);
     }
 }
 
@@ -186,8 +199,8 @@ fn forge_curve(forged: &mut ForgedConstraints) {
 fn challenge(wires: &Wires) -> Fr {
     let slot = &wires.slots[1];
     let inputs = [
-        slot.r[0],
-        slot.r[1],
+        slot.signature.r[0],
+        slot.signature.r[1],
         slot.key[0],
         slot.key[1],
         wires.message,
@@ -218,26 +231,31 @@ fn forge_equation(forged: &mut ForgedConstraints) {
     for (index, sign) in [Fr::ONE, -Fr::ONE].into_iter().enumerate() {
         let mut wires = Wires::new(&quorum, &set, &[None, None]);
         wires.slots[1].flag = Fr::ONE;
-        wires.slots[1].r = [r.x(), r.y()].map(|part| part * sign);
+        wires.slots[1].signature.r = [r.x(), r.y()].map(|part| part * sign);
         let hash = challenge(&wires);
-        wires.slots[1].challenge = to_bits(hash);
+        wires.slots[1].signature.challenge = to_bits(hash);
         let hash = Scalar::from_le_bytes_mod_order(&encode_field_element(hash));
         let s = -(nonce + hash * Scalar::from(8) * secrets[1]);
-        wires.slots[1].response = low_bits(s, wires.slots[1].response.len());
+        wires.slots[1].signature.response = low_bits(s, wires.slots[1].signature.response.len());
         let mut other = test_circuit(&wires);
         set_bits(&mut other, Rule::MarginBits, Rule::Margin);
-        let row = other.range(Rule::Equation(1)).start + index;
-        forged.add(&other, Rule::Equation(1), row);
+        let row = other
+            .range(Rule::Signature(1, SignatureRule::Equation))
+            .start
+            + index;
+        forged.add(&other, Rule::Signature(1, SignatureRule::Equation), row);
     }
 }
 
 /// Forges the bits of another challenge, another set and another margin.
 fn forge_sums(forged: &mut ForgedConstraints) {
     let mut other = wires(false);
-    other.slots[1].challenge = to_bits(challenge(&other) + Fr::ONE);
+    other.slots[1].signature.challenge = to_bits(challenge(&other) + Fr::ONE);
     let other = test_circuit(&other);
-    let row = other.range(Rule::ChallengeSum(1)).start;
-    forged.add(&other, Rule::ChallengeSum(1), row);
+    let row = other
+        .range(Rule::Signature(1, SignatureRule::ChallengeSum))
+        .start;
+    forged.add(&other, Rule::Signature(1, SignatureRule::ChallengeSum), row);
     let mut other = wires(false);
     other.set += Fr::ONE;
     let other = test_circuit(&other);
@@ -259,17 +277,21 @@ fn each_constraint_alone_rejects_a_forgery() {
     forge_equation(&mut forged);
     forge_sums(&mut forged);
     let honest = test_circuit(&wires(false));
-    let below = honest.range(Rule::ChallengeBelow(1));
+    let below = honest.range(Rule::Signature(1, SignatureRule::ChallengeBelow));
     let of_place = honest.range(Rule::MemberHash(1)).start..honest.range(Rule::Margin).end;
     let all = of_place.filter(|row| !below.contains(row));
     let missing = all.filter(|row| !forged.0.contains_key(row)).count();
-    let tried = [Rule::MemberHash(1), Rule::ChallengeHash(1), Rule::Points(1)]
-        .into_iter()
-        .chain([
-            Rule::ChallengeBits(1),
-            Rule::ResponseBits(1),
-            Rule::MarginBits,
-        ]);
+    let tried = [
+        Rule::MemberHash(1),
+        Rule::Signature(1, SignatureRule::ChallengeHash),
+        Rule::Signature(1, SignatureRule::Points),
+    ]
+    .into_iter()
+    .chain([
+        Rule::Signature(1, SignatureRule::ChallengeBits),
+        Rule::Signature(1, SignatureRule::ResponseBits),
+        Rule::MarginBits,
+    ]);
     // These rules are sampled; all others are tested completely.
     let left_out: usize = tried
         .map(|rule| honest.range(rule).len() - forged.count(rule))

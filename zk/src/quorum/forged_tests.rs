@@ -12,6 +12,7 @@ use super::*;
 use crate::baby_jubjub::Point;
 use crate::eddsa::{AttestationKey, challenge_hash};
 use crate::field::encode_field_element;
+use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 use crate::gadget::{low_bits, to_bits};
 use crate::poseidon::Poseidon;
@@ -37,7 +38,13 @@ fn violated_rules(wires: &Wires) -> Vec<Rule> {
 
 /// Computes the challenge over R, key and message; R need not be on the curve.
 fn challenge(slot: &SlotWires, message: Fr) -> Fr {
-    let inputs = [slot.r[0], slot.r[1], slot.key[0], slot.key[1], message];
+    let inputs = [
+        slot.signature.r[0],
+        slot.signature.r[1],
+        slot.key[0],
+        slot.key[1],
+        message,
+    ];
     Poseidon::circomlib(5).unwrap().hash(&inputs).unwrap()
 }
 
@@ -49,8 +56,8 @@ fn forge_signature(slot: &mut SlotWires, hash: Fr) {
     let eight = Scalar::from_le_bytes_mod_order(&encode_field_element(hash)) * Scalar::from(8);
     let r = Point::base().times(s).plus(key.times(-eight));
     slot.flag = Fr::ONE;
-    slot.r = [r.x(), r.y()];
-    slot.response = low_bits(s, slot.response.len());
+    slot.signature.r = [r.x(), r.y()];
+    slot.signature.response = low_bits(s, slot.signature.response.len());
 }
 
 /// Returns a quorum of one member that did not sign but has its flag set.
@@ -68,7 +75,10 @@ fn honest_witness_violates_no_rule() {
 
 #[test]
 fn member_that_did_not_sign_is_not_counted() {
-    assert_eq!(violated_rules(&unsigned()), [Rule::Equation(0)]);
+    assert_eq!(
+        violated_rules(&unsigned()),
+        [Rule::Signature(0, SignatureRule::Equation)]
+    );
 }
 
 #[test]
@@ -76,28 +86,41 @@ fn signature_for_another_challenge_violates_only_its_rule() {
     let mut wires = unsigned();
     let forged = Fr::from(1_000_003);
     forge_signature(&mut wires.slots[0], forged);
-    wires.slots[0].challenge = to_bits(forged);
-    assert_eq!(violated_rules(&wires), [Rule::ChallengeSum(0)]);
+    wires.slots[0].signature.challenge = to_bits(forged);
+    assert_eq!(
+        violated_rules(&wires),
+        [Rule::Signature(0, SignatureRule::ChallengeSum)]
+    );
     // Forge the challenge itself to match.
     let mut filled = test_circuit(&wires);
     let last = *filled
-        .determining_rows(Rule::ChallengeHash(0))
+        .determining_rows(Rule::Signature(0, SignatureRule::ChallengeHash))
         .last()
         .unwrap();
-    let sum = filled.range(Rule::ChallengeSum(0)).start;
+    let sum = filled
+        .range(Rule::Signature(0, SignatureRule::ChallengeSum))
+        .start;
     filled.solve_wire(filled.determined_wire(last), sum);
-    assert_eq!(filled.violations(), [(Rule::ChallengeHash(0), 1)]);
+    assert_eq!(
+        filled.violations(),
+        [(Rule::Signature(0, SignatureRule::ChallengeHash), 1)]
+    );
 }
 
 #[test]
 fn wrong_point_addition_violates_only_its_rule() {
     let mut filled = test_circuit(&unsigned());
-    let rows = filled.determining_rows(Rule::Points(0));
-    let equation = filled.range(Rule::Equation(0)).start;
+    let rows = filled.determining_rows(Rule::Signature(0, SignatureRule::Points));
+    let equation = filled
+        .range(Rule::Signature(0, SignatureRule::Equation))
+        .start;
     for (row, index) in rows.iter().rev().zip([1, 0]) {
         filled.solve_wire(filled.determined_wire(*row), equation + index);
     }
-    assert_eq!(filled.violations(), [(Rule::Points(0), 2)]);
+    assert_eq!(
+        filled.violations(),
+        [(Rule::Signature(0, SignatureRule::Points), 2)]
+    );
 }
 
 #[test]
@@ -127,12 +150,15 @@ fn challenge_has_one_bit_decomposition() {
     let s = Scalar::from(nonce) + longer * Scalar::from(8) * secret;
     let slot = &mut wires.slots[0];
     slot.flag = Fr::ONE;
-    slot.r = [r.x(), r.y()];
+    slot.signature.r = [r.x(), r.y()];
     let bits = (0..254).map(|index| Fr::from(u64::from(spelling.get_bit(index))));
-    slot.challenge = bits.collect();
-    slot.response = low_bits(s, slot.response.len());
+    slot.signature.challenge = bits.collect();
+    slot.signature.response = low_bits(s, slot.signature.response.len());
     wires.margin = low_bits(Fr::from(0), wires.margin.len());
-    assert_eq!(violated_rules(&wires), [Rule::ChallengeBelow(0)]);
+    assert_eq!(
+        violated_rules(&wires),
+        [Rule::Signature(0, SignatureRule::ChallengeBelow)]
+    );
 }
 
 #[test]
@@ -171,27 +197,39 @@ fn wrong_set_or_message_violates_its_rule() {
     assert_eq!(violated_rules(&other), [Rule::Set]);
     let mut other = honest();
     other.message += Fr::ONE;
-    let expected = [0, 1].map(Rule::ChallengeSum);
+    let expected = [0, 1].map(|slot| Rule::Signature(slot, SignatureRule::ChallengeSum));
     assert_eq!(violated_rules(&other), expected);
     // If the bits match the new challenge, the signature equation fails.
     for slot in &mut other.slots {
-        slot.challenge = to_bits(challenge(slot, other.message));
+        slot.signature.challenge = to_bits(challenge(slot, other.message));
     }
-    assert_eq!(violated_rules(&other), [Rule::Equation(0)]);
+    assert_eq!(
+        violated_rules(&other),
+        [Rule::Signature(0, SignatureRule::Equation)]
+    );
 }
 
 #[test]
 fn slot_without_signature_has_constrained_points_and_bits() {
     let mut wires = honest();
     let message = wires.message;
-    wires.slots[1].r = [2, 3].map(Fr::from);
-    wires.slots[1].challenge = to_bits(challenge(&wires.slots[1], message));
-    assert_eq!(violated_rules(&wires), [Rule::OnCurve(1)]);
+    wires.slots[1].signature.r = [2, 3].map(Fr::from);
+    wires.slots[1].signature.challenge = to_bits(challenge(&wires.slots[1], message));
+    assert_eq!(
+        violated_rules(&wires),
+        [Rule::Signature(1, SignatureRule::OnCurve)]
+    );
     let mut wires = honest();
-    wires.slots[1].challenge[0] += Fr::from(2);
-    wires.slots[1].challenge[1] -= Fr::ONE;
-    assert_eq!(violated_rules(&wires), [Rule::ChallengeBits(1)]);
+    wires.slots[1].signature.challenge[0] += Fr::from(2);
+    wires.slots[1].signature.challenge[1] -= Fr::ONE;
+    assert_eq!(
+        violated_rules(&wires),
+        [Rule::Signature(1, SignatureRule::ChallengeBits)]
+    );
     let mut wires = honest();
-    wires.slots[1].response[0] = Fr::from(2);
-    assert_eq!(violated_rules(&wires), [Rule::ResponseBits(1)]);
+    wires.slots[1].signature.response[0] = Fr::from(2);
+    assert_eq!(
+        violated_rules(&wires),
+        [Rule::Signature(1, SignatureRule::ResponseBits)]
+    );
 }

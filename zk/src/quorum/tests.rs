@@ -8,6 +8,7 @@ use super::samples::{Sample, Samples};
 use super::*;
 use crate::baby_jubjub::Point;
 use crate::eddsa::Attestation;
+use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 
 fn check_sample(sample: &Sample) -> Result<(), QuorumError> {
@@ -212,7 +213,7 @@ fn each_wire_is_constrained_and_each_constraint_is_necessary() {
     assert_eq!(filled.violations(), []);
     assert_eq!(filled.free_wires(), Vec::<usize>::new());
     // A constraint that two numbers are not both one is violated only if both change.
-    let below = filled.range(Rule::ChallengeBelow(0));
+    let below = filled.range(Rule::Signature(0, SignatureRule::ChallengeBelow));
     let idle = filled.idle_constraints().into_iter();
     assert_eq!(idle.filter(|row| !below.contains(row)).count(), 0);
 }

@@ -6,6 +6,7 @@ use ark_r1cs_std::eq::EqGadget;
 use ark_r1cs_std::fields::FieldVar;
 use ark_relations::gr1cs::{ConstraintSynthesizer, SynthesisError};
 
+use super::INPUT_COUNT;
 use super::relation::{Bid, BidRange};
 use crate::gadget::poseidon::PoseidonGadget;
 use crate::gadget::{ConstraintRecorder, RuleRanges, System, low_bits, pack_bits};
@@ -13,7 +14,6 @@ use crate::groth16::PublicInput;
 use crate::poseidon::Purpose;
 
 const AMOUNT_BITS: usize = 64;
-const PUBLIC_COUNT: usize = 4;
 
 /// Rule that a constraint enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) enum Rule {
 /// others. They contain secrets, so there is no `Debug` output.
 #[derive(Clone)]
 pub(super) struct Wires {
-    pub(super) public: [Fr; PUBLIC_COUNT],
+    pub(super) public: [Fr; INPUT_COUNT],
     pub(super) secret: Fr,
     pub(super) amount: Vec<Fr>,
     pub(super) blinding: Fr,
@@ -82,7 +82,7 @@ impl SealedBidCircuit {
     pub fn blank() -> Self {
         let bits = vec![Fr::ZERO; AMOUNT_BITS];
         Self(Wires {
-            public: [Fr::ZERO; PUBLIC_COUNT],
+            public: [Fr::ZERO; INPUT_COUNT],
             secret: Fr::ZERO,
             amount: bits.clone(),
             blinding: Fr::ZERO,

@@ -4,8 +4,9 @@ use std::fmt;
 
 use ark_bn254::Fr;
 use ark_ff::PrimeField;
-use pyralog_primitives::{Domain, GenesisHash, Hash};
+use pyralog_primitives::{Domain, GenesisHash, Hash, SecretKey};
 
+use crate::field::encode_field_element;
 use crate::groth16::PublicInput;
 use crate::poseidon::{Poseidon, Purpose};
 use crate::transfer::{NoteHasher, Units};
@@ -44,6 +45,21 @@ pub struct Bid {
 }
 
 impl Bid {
+    /// Derives the secrets of a bid from the bidder's key and the [`external_data_hash`] of the auction,
+    /// so that the bidder stores nothing.
+    pub fn derive(key: &SecretKey, external: Fr, amount: Units) -> Self {
+        let [secret, blinding] = [0, 1].map(|index: u8| {
+            let fields = (&*key.to_seed(), encode_field_element(external), index);
+            // 248 bits, so that the number is uniform below the field order.
+            Fr::from_le_bytes_mod_order(&Domain::BidSecret.hash_encoded(&fields).as_bytes()[..31])
+        });
+        Self {
+            secret,
+            amount,
+            blinding,
+        }
+    }
+
     /// Returns the commitment to the bid.
     pub fn commitment(&self) -> Fr {
         let owner = NoteHasher::default().owner(self.secret);

@@ -89,6 +89,8 @@ impl StarkClaim {
                 let states = BoundaryStates { first, last };
                 Self::Linkage(Linkage::new(point(from)?, point(to)?, states, digest(set)?).ok()?)
             }
+            // Its claim follows from the state of a rollup, and has no encoding.
+            AirId::RollupBatch => return None,
         })
     }
 }

@@ -61,6 +61,13 @@ impl TreeDigest {
         Self(elements.expect("a digest has four elements"))
     }
 
+    /// Hashes two nodes of a tree.
+    pub(crate) fn parent(children: [Self; 2]) -> Self {
+        Self::from_rescue(Rp64_256::merge(
+            &children.map(|child| child.rescue_digest()),
+        ))
+    }
+
     /// Hashes field elements to a digest.
     pub(super) fn hash_elements(elements: &[BaseElement]) -> Self {
         Self::from_rescue(Rp64_256::hash_elements(elements))

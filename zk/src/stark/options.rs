@@ -32,6 +32,8 @@ pub enum AirId {
     AppendBatch,
     /// Chain of linked headers between two points ([`Linkage`](super::linkage::Linkage)).
     HeaderLinkage,
+    /// Batch of a rollup ([`rollup`](super::rollup)).
+    RollupBatch,
 }
 
 /// Set of proof options.
@@ -66,6 +68,8 @@ impl OptionsId {
 pub const fn air_compute(air: AirId, options: OptionsId) -> Compute {
     match (air, options) {
         (AirId::MerkleInclusion, OptionsId::Standard) => Compute::new(1_500_000),
-        (AirId::AppendBatch | AirId::HeaderLinkage, OptionsId::Standard) => Compute::new(7_000_000),
+        (AirId::AppendBatch | AirId::HeaderLinkage | AirId::RollupBatch, OptionsId::Standard) => {
+            Compute::new(7_000_000)
+        }
     }
 }

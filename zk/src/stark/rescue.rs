@@ -22,6 +22,9 @@ pub(super) const RIGHT: usize = LEFT + DIGEST_ELEMENTS;
 /// Number of elements that are absorbed at once.
 pub(super) const RATE_WIDTH: usize = STATE_WIDTH - LEFT;
 
+/// First element of the capacity when two digests are hashed: the number of their elements.
+pub(super) const HASHED_ELEMENT_COUNT: u32 = 8;
+
 const ROUNDS: usize = Rp64_256::NUM_ROUNDS;
 
 /// Number of columns of [`periodic_columns`]: a flag for rows with a round, then the round
@@ -34,7 +37,7 @@ pub(super) type State = [BaseElement; STATE_WIDTH];
 pub(super) type Columns = Vec<Vec<BaseElement>>;
 
 /// Writes the rows of a permutation from this row on, and updates the state.
-pub(super) fn write_permutation(columns: &mut Columns, first: usize, state: &mut State) {
+pub(super) fn write_permutation(columns: &mut [Vec<BaseElement>], first: usize, state: &mut State) {
     for row in 0..ROWS_PER_PERMUTATION {
         if row > 0 {
             Rp64_256::apply_round(state, row - 1);

@@ -4,12 +4,13 @@ use pyralog_chain::membership::{ProposalState, ProposalStatus};
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::{ActionError, Rules, transaction_compute};
 use pyralog_primitives::action::Action;
+use pyralog_primitives::auction::AuctionAction;
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::governance::{ProposalContent, VoteOption};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Relation, ShieldedKind, StatementId};
-use pyralog_primitives::{Amount, ProposalId, SignBytes};
+use pyralog_primitives::{Amount, DurationMs, ProposalId, SignBytes};
 use pyralog_zk::groth16::development_keys;
 
 use super::actions::{TOKEN, consensus_key, propose, vote};
@@ -75,15 +76,44 @@ fn only_development_networks_have_and_accept_development_keys() {
         );
     }
     let mut development = network("dev-1");
-    assert_eq!(development.ledger.rules().statements.iter().count(), 6);
-    assert_eq!(error_of(&mut development, 7, shielded(transfer)), None);
+    assert_eq!(development.ledger.rules().statements.iter().count(), 9);
+    assert_eq!(error_of(&mut development, 10, shielded(transfer)), None);
     let error = error_of(&mut development, 6, Relation::AppendBatch);
     assert_eq!(error, Some(ActionError::StatementExists));
 }
 
 #[test]
+fn only_development_networks_accept_a_reveal_period_below_an_hour() {
+    for (period, error) in [
+        (3_599_999, ActionError::InvalidPeriod),
+        (3_600_000, ActionError::UnknownStatement),
+    ] {
+        let (mut network, period) = (network("pyralog-1"), DurationMs::new(period));
+        let open = AuctionAction::Open {
+            statement: StatementId::new(2),
+            reserve: Amount::ZERO,
+            collateral: Amount::ZERO,
+            bidding_period: period,
+            reveal_period: period,
+        };
+        network.submit(
+            0,
+            Action::Auction {
+                auction: "lot".parse().unwrap(),
+                action: Box::new(open),
+            },
+        );
+        let code = error.code();
+        assert_eq!(
+            network.run_block().receipts[0].outcome,
+            Outcome::Failed { action: 0, code }
+        );
+    }
+}
+
+#[test]
 fn malformed_and_degenerate_keys_are_rejected() {
-    let [transfer, bid, _] = development_keys().map(unlisted);
+    let [transfer, bid, ..] = development_keys().map(unlisted);
     let mut delta_is_gamma = transfer.clone();
     delta_is_gamma.copy_within(96..160, 160);
     let mut network = network("pyralog-1");

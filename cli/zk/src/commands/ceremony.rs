@@ -4,6 +4,8 @@ use std::path::Path;
 
 use pyralog_console::{Console, files, format_table};
 use pyralog_setup::KEY_FILE_BYTES_MAX;
+use pyralog_zk::column_range::ColumnRangeCircuit;
+use pyralog_zk::rollup::RollupCircuit;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::{
     Note, NoteHasher, NoteSpend, TREE_DEPTH, Transfer, TransferCircuit, TransferSecret, Units,
@@ -12,7 +14,7 @@ use serde_json::json;
 
 use super::{check_free, write_all_files};
 use crate::args::CeremonyCommand;
-use crate::catalog::KnownStatement;
+use crate::catalog::CeremonyCircuit;
 use crate::error::ZkError;
 use crate::keys::verifying_key_document;
 use crate::task::{Blinding, SnarkTask, Stage};
@@ -29,11 +31,11 @@ pub(super) fn run(verb: &CeremonyCommand, console: &Console) -> Result<(), ZkErr
     }
 }
 
-fn write_r1cs(statement: KnownStatement, file: &Path, console: &Console) -> Result<(), ZkError> {
-    let circuit = sample_task(statement).and(statement.circuit());
-    let circuit = circuit.ok_or(ZkError::NoCeremony { statement })?;
-    let constraints = circuit.constraints();
-    let constraints = constraints.map_err(|_| ZkError::Circuit { statement })?;
+fn write_r1cs(circuit: CeremonyCircuit, file: &Path, console: &Console) -> Result<(), ZkError> {
+    let constraints = circuit.development().constraints();
+    let constraints = constraints.map_err(|_| ZkError::Circuit {
+        statement: circuit.name(),
+    })?;
     write_all_files(&[(file, &constraints.to_r1cs())], false)?;
     let (hash, file) = (constraints.hash().get(), file.display().to_string());
     let text = format_table(&[("circuit", &hash), ("constraints", &file)]);
@@ -41,16 +43,16 @@ fn write_r1cs(statement: KnownStatement, file: &Path, console: &Console) -> Resu
 }
 
 fn import(
-    statement: KnownStatement,
+    circuit: CeremonyCircuit,
     zkey: &Path,
     output: &Path,
     console: &Console,
 ) -> Result<(), ZkError> {
-    let task = sample_task(statement).ok_or(ZkError::NoCeremony { statement })?;
+    let (task, statement) = (sample_task(circuit), circuit.name());
     check_free([output], false)?;
     let bytes = files::read(zkey, KEY_FILE_BYTES_MAX)?;
     let mut blinding = Blinding::generate().map_err(ZkError::Randomness)?;
-    let key = worker::run(console, statement.name(), move |reporter| {
+    let key = worker::run(console, statement, move |reporter| {
         let _ = reporter.report(Stage::ReadingKey);
         task.import_zkey(&bytes, &mut blinding)
     })?;
@@ -67,11 +69,13 @@ fn import(
 }
 
 /// Returns a true claim with its witness, for the test proof.
-fn sample_task(statement: KnownStatement) -> Option<SnarkTask> {
+fn sample_task(circuit: CeremonyCircuit) -> SnarkTask {
     let (secret, blinding, external) = (1.into(), 2.into(), 3.into());
     let amount = Units::new(4);
-    match statement {
-        KnownStatement::SealedBid => {
+    match circuit {
+        CeremonyCircuit::RollupBatch => SnarkTask::Rollup(RollupCircuit::sample()),
+        CeremonyCircuit::ColumnRange => SnarkTask::ColumnRange(ColumnRangeCircuit::sample()),
+        CeremonyCircuit::SealedBid => {
             let bid = Bid {
                 secret,
                 amount,
@@ -83,11 +87,9 @@ fn sample_task(statement: KnownStatement) -> Option<SnarkTask> {
                 to: Units::new(9),
                 external,
             };
-            Some(SnarkTask::SealedBid(Box::new(SealedBidCircuit::new(
-                &range, &bid,
-            ))))
+            SnarkTask::SealedBid(Box::new(SealedBidCircuit::new(&range, &bid)))
         }
-        KnownStatement::ShieldedTransfer => {
+        CeremonyCircuit::ShieldedTransfer => {
             let mut hasher = NoteHasher::default();
             let owner = hasher.owner(secret);
             let note = Note {
@@ -115,10 +117,7 @@ fn sample_task(statement: KnownStatement) -> Option<SnarkTask> {
                 spent: [spend.clone(), spend],
                 created: [note; 2],
             };
-            Some(SnarkTask::Transfer(Box::new(TransferCircuit::new(
-                &transfer, &witness,
-            ))))
+            SnarkTask::Transfer(Box::new(TransferCircuit::new(&transfer, &witness)))
         }
-        _ => None,
     }
 }

@@ -34,12 +34,14 @@ pub(super) fn run(args: &SetUp, console: &Console) -> Result<(), ZkError> {
         let key = unsafe_setup(circuit).ok()?;
         Some((
             key.to_unsafe_file()?,
-            verifying_key_document(statement, &key),
+            verifying_key_document(statement.name(), &key),
             key.hash(),
         ))
     })?;
     let made = made.filter(|(.., hash)| *hash == circuit.expected_hashes().key);
-    let (proving, verifying, hash) = made.ok_or(ZkError::Circuit { statement })?;
+    let (proving, verifying, hash) = made.ok_or(ZkError::Circuit {
+        statement: statement.name(),
+    })?;
     let files = [
         (&*args.verifying_key, verifying.as_bytes()),
         (&*args.key, &*proving),

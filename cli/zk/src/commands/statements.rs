@@ -79,6 +79,7 @@ fn system_view(system: System) -> SystemView {
                 AirId::MerkleInclusion => "merkle inclusion",
                 AirId::AppendBatch => "append batch",
                 AirId::HeaderLinkage => "header linkage",
+                AirId::RollupBatch => "rollup batch",
             },
             options: match options {
                 OptionsId::Standard => "64 queries, blowup 8, 16 bits of grinding, cubic extension",

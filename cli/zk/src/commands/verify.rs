@@ -1,7 +1,7 @@
 //! `pyralog-zk verify`: verifies a proof of a claim.
 
 use pyralog_primitives::{Compute, GenesisHash};
-use pyralog_zk::groth16::{Proof, PublicInput, VerifyingKey};
+use pyralog_zk::groth16::{KeyHash, Proof, PublicInput, VerifyingKey};
 use pyralog_zk::stark::StarkError;
 use pyralog_zk::statement::{Statement, StatementId, System};
 use serde::Serialize;
@@ -51,6 +51,8 @@ struct VerifierInputs {
     network: Option<Network>,
     /// The verifying key and its file name.
     key: Option<(Vec<u8>, String)>,
+    /// Expected hash of the key, if it is not the development key.
+    key_hash: Option<KeyHash>,
 }
 
 pub(super) fn run(args: &VerifyClaim, console: &Console) -> Result<(), ZkError> {
@@ -93,6 +95,7 @@ fn read_inputs(args: &VerifyClaim, console: &Console) -> Result<VerifierInputs, 
         statement,
         network,
         key,
+        key_hash: args.key_hash.map(KeyHash::new),
     })
 }
 
@@ -215,7 +218,12 @@ fn verify_snark(
     let (Some((bytes, key_file)), Some(network)) = (&given.key, &given.network) else {
         unreachable!("the inputs of a circuit statement include a key and a network");
     };
-    let key = VerifyingKey::decode(bytes, hash, count, &network.chain_id);
+    let key = VerifyingKey::decode(
+        bytes,
+        given.key_hash.unwrap_or(hash),
+        count,
+        &network.chain_id,
+    );
     let key = key.map_err(|problem| VerifyError::Key {
         file: key_file.clone(),
         problem,

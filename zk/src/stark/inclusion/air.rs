@@ -24,13 +24,11 @@ use winterfell::{
 
 use super::{Inclusion, ROWS_PER_LEVEL};
 use crate::stark::digest::DIGEST_ELEMENTS;
-use crate::stark::rescue::{self, LEFT, RIGHT, STATE_WIDTH};
+use crate::stark::rescue::{self, HASHED_ELEMENT_COUNT, LEFT, RIGHT, STATE_WIDTH};
 
 pub(super) const WIDTH: usize = STATE_WIDTH + 1;
 /// Column with the side of the node.
 pub(super) const SIDE: usize = STATE_WIDTH;
-/// Number of hashed elements, which is the first element of the capacity.
-pub(super) const HASHED_ELEMENT_COUNT: u32 = 8;
 
 /// Domain tag of this AIR in the Fiat-Shamir transcript.
 const AIR_TAG: u32 = 0x4d49_0001;

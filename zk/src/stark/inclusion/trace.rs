@@ -4,10 +4,10 @@ use winterfell::crypto::hashers::Rp64_256;
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 
-use super::air::{HASHED_ELEMENT_COUNT, SIDE, WIDTH};
+use super::air::{SIDE, WIDTH};
 use super::{Inclusion, ROWS_PER_LEVEL};
 use crate::stark::digest::{DIGEST_ELEMENTS, TreeDigest};
-use crate::stark::rescue::{LEFT, RIGHT, STATE_WIDTH, State};
+use crate::stark::rescue::{HASHED_ELEMENT_COUNT, LEFT, RIGHT, STATE_WIDTH, State};
 
 /// Returns the columns of the trace from the leaf of the claim along `path`, which must
 /// have as many digests as the claim has levels.

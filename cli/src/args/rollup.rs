@@ -1,0 +1,210 @@
+//! `pyralog rollup …`
+
+use std::net::SocketAddr;
+
+use clap::{Args, Subcommand, ValueEnum};
+use pyralog_genesis::parse_period;
+use pyralog_primitives::action::Name;
+use pyralog_primitives::{Amount, DurationMs};
+
+use super::{PasswordSource, ProvingKeySource, SendOptions, parse_amount};
+use crate::account_ref::AccountRef;
+use crate::endpoint::NodeUrl;
+use crate::timeout::Timeout;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum RollupCommand {
+    /// Create a rollup, with the sender as its sequencer
+    #[command(after_help = "\
+The sequencer and the terms never change.
+
+Examples:
+  pyralog rollup create pay --kind stark --from operator --wait")]
+    Create {
+        /// Name of the rollup
+        rollup: Name,
+        /// Proof system; the rollup uses the statement of this kind with the highest id
+        #[arg(long, value_enum)]
+        kind: RollupKind,
+        /// Time after which anybody can settle a request: 1s to 30d
+        #[arg(long, default_value = "1h", value_name = "TIME", value_parser = parse_period)]
+        inclusion_delay: DurationMs,
+        /// Fee of a deposit or a forced withdrawal, for the account that settles it
+        #[arg(long, default_value = "1", value_name = "TOKENS")]
+        request_fee: Amount,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Run the sequencer: accept transactions, and prove and submit batches
+    #[command(after_help = "\
+The sequencer stores nothing. It can be killed and restarted at any time.
+
+Examples:
+  pyralog rollup sequencer pay --from operator --listen 127.0.0.1:26670")]
+    Sequencer(RunSequencer),
+    /// Register an account in a rollup, so that it can receive transfers
+    #[command(after_help = "\
+Examples:
+  pyralog rollup register pay --from bob --wait")]
+    Register {
+        /// Name of the rollup
+        rollup: Name,
+        #[command(flatten)]
+        sending: RequestOptions,
+    },
+    /// Request a deposit into a rollup; registers the account if necessary
+    #[command(after_help = "\
+The sender also pays the request fee, which `pyralog rollup show` prints. The
+balance changes with the batch that processes the request.
+
+Examples:
+  pyralog rollup deposit pay 100 --from alice --wait")]
+    Deposit {
+        /// Name of the rollup
+        rollup: Name,
+        /// Amount in tokens
+        #[arg(value_parser = parse_amount)]
+        amount: Amount,
+        #[command(flatten)]
+        sending: RequestOptions,
+    },
+    /// Transfer tokens within a rollup, and wait until the chain has settled it
+    #[command(after_help = "\
+Examples:
+  pyralog rollup transfer pay bob 30 --from alice \\
+    --sequencer http://127.0.0.1:26670")]
+    Transfer {
+        /// Name of the rollup
+        rollup: Name,
+        /// Recipient: an address, the name of a local key, or dev-0 … dev-9
+        to: AccountRef,
+        #[command(flatten)]
+        payment: RollupPayment,
+    },
+    /// Withdraw tokens through the sequencer, and wait until they are paid out
+    #[command(after_help = "\
+Examples:
+  pyralog rollup withdraw pay 10 --from bob --sequencer http://127.0.0.1:26670")]
+    Withdraw {
+        /// Name of the rollup
+        rollup: Name,
+        #[command(flatten)]
+        payment: RollupPayment,
+    },
+    /// Request the withdrawal of a whole balance, which the sequencer cannot censor
+    #[command(after_help = "\
+The sender pays the request fee. If the sequencer has not processed the request
+after the inclusion delay, run `pyralog rollup settle`.
+
+Examples:
+  pyralog rollup force-withdraw pay --from bob --wait")]
+    ForceWithdraw {
+        /// Name of the rollup
+        rollup: Name,
+        #[command(flatten)]
+        sending: RequestOptions,
+    },
+    /// Prove and submit batches for overdue requests, without the sequencer
+    #[command(after_help = "\
+The sender pays for the batches, and receives the fees of their requests.
+
+Examples:
+  pyralog rollup settle pay --from bob")]
+    Settle(SubmitBatches),
+    /// Show the balance of an account in a rollup
+    #[command(after_help = "\
+Examples:
+  pyralog rollup balance pay alice")]
+    Balance {
+        /// Name of the rollup
+        rollup: Name,
+        /// Owner: an address, the name of a local key, or dev-0 … dev-9
+        owner: AccountRef,
+    },
+    /// Show the terms and the state of a rollup
+    #[command(after_help = "\
+Examples:
+  pyralog rollup show pay")]
+    Show {
+        /// Name of the rollup
+        rollup: Name,
+    },
+}
+
+/// Proof system of a rollup.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum RollupKind {
+    /// Groth16: small proofs; needs a trusted setup
+    Snark,
+    /// STARK: large proofs; needs no setup
+    Stark,
+}
+
+impl RollupKind {
+    /// Returns the kind of its statements.
+    pub(crate) const fn relation_kind(self) -> &'static str {
+        match self {
+            Self::Snark => "snark_rollup",
+            Self::Stark => "stark_rollup",
+        }
+    }
+}
+
+/// Options of a transaction that pays the request fee, now or to exit later.
+#[derive(Debug, Args)]
+pub(crate) struct RequestOptions {
+    /// Abort if the rollup's fee for a deposit or a forced withdrawal exceeds this
+    #[arg(long, default_value = "1", value_name = "TOKENS")]
+    pub(crate) request_fee_max: Amount,
+    #[command(flatten)]
+    pub(crate) transaction: SendOptions,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SubmitBatches {
+    /// Name of the rollup
+    pub(crate) rollup: Name,
+    /// Account that signs and pays: the name of a local key, or dev-0 … dev-9
+    #[arg(long, value_name = "KEY")]
+    pub(crate) from: AccountRef,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
+    #[command(flatten)]
+    pub(crate) proving_key: ProvingKeySource,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RunSequencer {
+    #[command(flatten)]
+    pub(crate) submitting: SubmitBatches,
+    /// Address on which to accept transactions; port 0 selects a free one
+    #[arg(long, default_value = "127.0.0.1:26670", value_name = "ADDRESS")]
+    pub(crate) listen: SocketAddr,
+    /// Reject transactions with a lower fee; it should pay for a batch [default on development networks: 0]
+    #[arg(long, value_name = "TOKENS")]
+    pub(crate) fee_min: Option<Amount>,
+    /// Minimum time from one batch to the next
+    #[arg(long, default_value = "1s", value_name = "TIME")]
+    pub(crate) batch_interval: Timeout,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RollupPayment {
+    /// Amount in tokens
+    #[arg(value_parser = parse_amount)]
+    pub(crate) amount: Amount,
+    /// Sender: the name of a local key, or dev-0 … dev-9
+    #[arg(long, value_name = "KEY")]
+    pub(crate) from: AccountRef,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
+    /// URL of the sequencer
+    #[arg(long, default_value = "http://127.0.0.1:26670", value_name = "URL")]
+    pub(crate) sequencer: NodeUrl,
+    /// Fee for the sequencer
+    #[arg(long, default_value = "0", value_name = "TOKENS")]
+    pub(crate) fee: Amount,
+    /// Maximum time to wait, such as 500ms, 30s or 5m
+    #[arg(long, default_value = "2m", value_name = "TIME")]
+    pub(crate) timeout: Timeout,
+}

@@ -117,7 +117,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         &[Primitives, Lock, Tree, Records, Sql, Cluster],
     ),
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree]),
-    ("chain/sequencer", Chain, &[Primitives, Zk, Chain]),
+    (
+        "chain/sequencer",
+        Chain,
+        &[Primitives, Genesis, Zk, Tree, Chain],
+    ),
     ("chain/timestamp", Chain, &[Primitives]),
     ("chain/witness", Chain, &[Primitives, Chain]),
     ("node/api", Api, &[Primitives, Genesis, Zk, Chain]),

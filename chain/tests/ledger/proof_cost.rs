@@ -4,12 +4,10 @@ use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::Amount;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Bytes, List};
-use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::zk::{
     FieldElement, Groth16Proof, ProofWithInputs, ShieldedKind, StatementId,
 };
 use pyralog_setup::{DevCircuit, unsafe_setup};
-use pyralog_zk::rollup::RollupSystem;
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};
 use pyralog_zk::stark::{StarkClaim, TreeDigest};
 use rand_chacha::ChaCha8Rng;
@@ -17,7 +15,7 @@ use rand_core::SeedableRng;
 
 use crate::action_chain::ActionChain;
 use crate::fixtures::key;
-use crate::{rollup, storage};
+use crate::storage;
 
 #[test]
 #[ignore = "measurement; run it with --release -- --ignored --nocapture"]
@@ -78,16 +76,6 @@ fn time_of_blocks_with_proofs_is_reported() {
         }
     });
     chain.measure_block("STARK of 2,048 records", 1, starks.collect());
-
-    for system in [RollupSystem::Snark, RollupSystem::Stark] {
-        let mut rollup = rollup::Rollup::new(system);
-        let batch = rollup::action(RollupAction::SubmitBatch(rollup.full_batch()));
-        rollup.chain.measure_block(
-            &format!("full batch, {system:?}"),
-            rollup::SEQUENCER,
-            vec![batch],
-        );
-    }
 
     let mut chain = storage::chain_with_file();
     let mut openings = storage::challenge(&mut chain);

@@ -30,8 +30,9 @@ Examples:
     Save(ProofSubject),
     /// Hide a column in the proof of a row, and prove only that it is within bounds
     #[command(after_help = "\
-The column must be shown in the proof, and have the type integer, bigint, date or
-timestamp. Other columns stay as they are. The command needs no node.
+The column must be shown in the proof, and have the type integer, bigint, date,
+timestamp or timestamptz. A bound without a time zone is in UTC. Other columns
+stay as they are. The command needs no node.
 
 Examples:
   pyralog proof range ada.proof balance --min 100 -o rich.proof
@@ -221,7 +222,7 @@ pub(crate) struct ProveRange {
     pub(crate) proof: PathBuf,
     /// Column to hide
     pub(crate) column: String,
-    /// Lower bound, inclusive
+    /// Lower bound, inclusive; pass it, or --max, or both
     #[arg(
         long,
         value_name = "VALUE",

@@ -92,7 +92,7 @@ Examples:
     VerifyProof {
         /// Statement id, from `pyralog query statements`
         statement: u32,
-        /// File that `pyralog-zk export` has written
+        /// File from `pyralog-zk export` or `pyralog proof range --export`
         file: PathBuf,
         /// Advance the head of this verified log by an append batch, instead of recording the claim
         #[arg(long, value_name = "NAME")]

@@ -13,8 +13,9 @@ use pyralog_setup::DevCircuit;
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::Units;
+use serde_json::json;
 
-use super::queries::{fetch_statement, fetch_value, find_statement};
+use super::queries::{decode_value, fetch_statement, fetch_value, find_statement};
 use super::transactions::{send, send_all};
 use crate::args::{AuctionCommand, BidArgs};
 use crate::context::Context;
@@ -38,6 +39,18 @@ pub(crate) enum AuctionError {
     TooLate,
     #[error("this auction locks {0} tokens of each bidder; to accept that, pass --collateral {0}")]
     CollateralMismatch(Amount),
+    #[error("the bidding period ended at {0}")]
+    BiddingEnded(String),
+    #[error(
+        "this account has already bid, and a bid cannot be changed; reveal the amount of its first bid"
+    )]
+    AlreadyBid,
+    #[error(
+        "this account has no sealed bid in the auction: it has already revealed or conceded, or never bid"
+    )]
+    NoSealedBid,
+    #[error("cannot settle the auction: {0}")]
+    CannotSettle(&'static str),
 }
 
 pub(super) fn run(verb: &AuctionCommand, context: &Context<'_>) -> Result<(), CliError> {
@@ -71,12 +84,15 @@ pub(super) fn run(verb: &AuctionCommand, context: &Context<'_>) -> Result<(), Cl
         }
         AuctionCommand::Bid { bid, collateral } => Bidder::new(bid, context)?.bid(*collateral),
         AuctionCommand::Reveal(args) => Bidder::new(args, context)?.reveal(),
-        AuctionCommand::Settle { auction, sending } => send(
-            action(auction, AuctionAction::Settle),
-            None,
-            sending,
-            context,
-        ),
+        AuctionCommand::Settle { auction, sending } => {
+            check_settlement(&context.node()?, auction)?;
+            send(
+                action(auction, AuctionAction::Settle),
+                None,
+                sending,
+                context,
+            )
+        }
         AuctionCommand::Show { auction } => show(auction, context),
     }
 }
@@ -96,6 +112,21 @@ fn fetch(node: &NodeClient, auction: &Name) -> Result<AuctionState, CliError> {
         },
         &format!("auction '{auction}'"),
     )
+}
+
+/// Checks that an auction can be settled, because the chain's failure code does not name the cause.
+fn check_settlement(node: &NodeClient, name: &Name) -> Result<(), CliError> {
+    let auction = fetch(node, name)?;
+    let cause = if auction.is_settled {
+        "it is settled already"
+    } else if node.request(PyralogClient::node_status)?.time < auction.reveal_end {
+        "the reveal period has not ended; `pyralog auction show` prints its end"
+    } else if auction.highest.is_none() {
+        "no bid was revealed, so it has no winner"
+    } else {
+        return Ok(());
+    };
+    Err(AuctionError::CannotSettle(cause).into())
 }
 
 fn show(name: &Name, context: &Context<'_>) -> Result<(), CliError> {
@@ -125,7 +156,9 @@ fn show(name: &Name, context: &Context<'_>) -> Result<(), CliError> {
         ("locked", &format!("{} tokens", auction.balance)),
         ("highest bid", &highest),
     ]);
-    Ok(context.console.print(&text, &auction)?)
+    let mut view = json!(auction);
+    view["phase"] = json!(phase);
+    Ok(context.console.print(&text, &view)?)
 }
 
 /// Bidder with the secrets of a bid.
@@ -183,6 +216,12 @@ impl<'a> Bidder<'a> {
         if collateral != self.auction.collateral {
             return Err(AuctionError::CollateralMismatch(self.auction.collateral).into());
         }
+        if self.node.request(PyralogClient::node_status)?.time >= self.auction.bidding_end {
+            return Err(AuctionError::BiddingEnded(format_time(self.auction.bidding_end)).into());
+        }
+        if self.fetch_commitment()?.is_some() {
+            return Err(AuctionError::AlreadyBid.into());
+        }
         let [start, end] = [self.auction.bidding_end, self.auction.reveal_end].map(format_time);
         self.context
             .console
@@ -200,10 +239,7 @@ impl<'a> Bidder<'a> {
         if time < self.auction.bidding_end {
             return Err(AuctionError::TooEarly(format_time(self.auction.bidding_end)).into());
         }
-        let (auction, bidder) = (self.args.auction.clone(), self.key.public_key().address());
-        let what = format!("sealed bid of {bidder} in the auction '{auction}'");
-        let commitment: FieldElement =
-            fetch_value(&self.node, StateKey::Bid { auction, bidder }, &what)?;
+        let commitment = self.fetch_commitment()?.ok_or(AuctionError::NoSealedBid)?;
         if commitment != encode_field(self.range.commitment) {
             return Err(AuctionError::AmountMismatch.into());
         }
@@ -239,6 +275,16 @@ impl<'a> Bidder<'a> {
             }
         };
         self.send(step)
+    }
+
+    fn fetch_commitment(&self) -> Result<Option<FieldElement>, CliError> {
+        let (auction, bidder) = (self.args.auction.clone(), self.key.public_key().address());
+        let view = self
+            .node
+            .request(|client| client.state(StateKey::Bid { auction, bidder }, None))?;
+        view.value
+            .map(|value| decode_value(&value, "the bid"))
+            .transpose()
     }
 
     fn prove(&self, range: &BidRange) -> Result<Groth16Proof, CliError> {

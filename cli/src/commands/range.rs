@@ -44,12 +44,22 @@ pub(crate) enum RangeError {
     NotOneVersion(String),
     #[error("the proof does not show a value of the column '{0}'; it is unknown, hidden or NULL")]
     NoValue(String),
-    #[error("the column has the type {0}; a range proof needs integer, bigint, date or timestamp")]
+    #[error(
+        "the column has the type {0}; a range proof needs integer, bigint, date, timestamp or timestamptz"
+    )]
     UnsupportedType(String),
-    #[error("invalid bound '{text}' for the type {type_name}")]
+    #[error(
+        "invalid bound '{text}' for the type {type_name}; write it as in SQL, such as 100 or 2026-12-31"
+    )]
     InvalidBound { text: String, type_name: String },
     #[error("the value is not within these bounds; no proof was written")]
     OutOfBounds,
+    #[error("--min is above --max")]
+    EmptyRange,
+    #[error(
+        "{0} has a range already, and a file has only one; pass the proof that `pyralog prove` has written"
+    )]
+    HasRange(String),
     #[error("a range proof of this network needs the key of a ceremony; pass --verifying-key")]
     NeedsVerifyingKey,
     #[error("invalid verifying key: {0}")]
@@ -159,6 +169,9 @@ pub(super) fn verifying_key(
 
 pub(super) fn prove(args: &ProveRange, console: &Console) -> Result<(), CliError> {
     let bytes = input::read(console, &args.proof, ROW_PROOF_BYTES_MAX)?;
+    if bytes.starts_with(&MAGIC) {
+        return Err(RangeError::HasRange(input::display_name(&args.proof)).into());
+    }
     let not_one_version = || RangeError::NotOneVersion(input::display_name(&args.proof));
     let mut row = RowProof::decode(&bytes).map_err(|_| not_one_version())?;
     let mut columns = single_columns(&row).ok_or_else(not_one_version)?;
@@ -193,6 +206,9 @@ pub(super) fn prove(args: &ProveRange, console: &Console) -> Result<(), CliError
             }),
     };
     let bounds = [parse(&args.min, i64::MIN)?, parse(&args.max, i64::MAX)?];
+    if !bounds.is_sorted() {
+        return Err(RangeError::EmptyRange.into());
+    }
     let circuit = to_bounds(width, bounds)
         .and_then(|bounds| ColumnRangeCircuit::new(bounds, *salt.as_bytes(), value));
     let circuit = circuit.ok_or(RangeError::OutOfBounds)?;

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use pyralog_api::PyralogClient;
 use pyralog_chain::storage::Challenge;
 use pyralog_console::{ConsoleError, format_table};
 use pyralog_genesis::format_time;
@@ -17,7 +18,7 @@ use pyralog_primitives::{Address, Hash, LeafCount};
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 
-use super::queries::fetch_value;
+use super::queries::decode_value;
 use super::transactions::{send, send_all};
 use crate::args::StorageCommand;
 use crate::context::Context;
@@ -34,6 +35,14 @@ const CHUNK_BYTES: u64 = 1024;
 pub(crate) enum StorageError {
     #[error("{} is empty, so there is nothing to store", .0.display())]
     Empty(PathBuf),
+    #[error(
+        "the journal '{0}' does not exist; check the name, or ask the keeper to run `pyralog storage commit`"
+    )]
+    NoJournal(Name),
+    #[error(
+        "{auditor} has not challenged the journal '{journal}'; `pyralog storage challenge` does that"
+    )]
+    NoChallenge { journal: Name, auditor: Address },
     #[error("{} is damaged, or is not the file of this journal: it has another root", .0.display())]
     RootMismatch(PathBuf),
 }
@@ -71,6 +80,17 @@ pub(super) fn run(verb: &StorageCommand, context: &Context<'_>) -> Result<(), Cl
             send_all(actions, None, None, sending, context)
         }
         StorageCommand::Challenge { journal, sending } => {
+            let key = StateKey::Journal {
+                journal: journal.clone(),
+            };
+            if context
+                .node()?
+                .request(|client| client.state(key, None))?
+                .value
+                .is_none()
+            {
+                return Err(StorageError::NoJournal(journal.clone()).into());
+            }
             let mut salt = [0; Hash::BYTES];
             system_rng()?.fill_bytes(&mut salt);
             send(
@@ -127,11 +147,15 @@ fn fetch_challenge(
         journal: journal.clone(),
         auditor,
     };
-    fetch_value(
-        &context.node()?,
-        key,
-        &format!("challenge of {auditor} for the journal '{journal}'"),
-    )
+    let value = context
+        .node()?
+        .request(|client| client.state(key, None))?
+        .value;
+    let value = value.ok_or_else(|| StorageError::NoChallenge {
+        journal: journal.clone(),
+        auditor,
+    })?;
+    decode_value(&value, "the challenge")
 }
 
 fn for_each_chunk(path: &Path, mut visit: impl FnMut(&[u8])) -> Result<(), ConsoleError> {

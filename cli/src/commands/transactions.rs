@@ -93,7 +93,11 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             sending,
         } => {
             let statement = StatementId::new(*statement);
-            let proof = json_file::read(file, "pyralog-zk export", context.console)?;
+            let proof = json_file::read(
+                file,
+                "pyralog-zk export` or `pyralog proof range --export",
+                context.console,
+            )?;
             let action = match log.clone() {
                 Some(log) => Action::AppendBatch {
                     log,

@@ -102,11 +102,11 @@ fn overdraft_needs_a_false_balance_or_a_false_bit() {
     let mut forged = circuit(overdraft);
     forged.slots[0].new_balance.fill(Fr::ZERO);
     assert_eq!(violated(&forged), [Rule::SenderInclusion]);
-    // A balance of −1 fits the old tree. The other rules fail only because the fixture has a leaf of 0.
+    // A balance of −1 fits the old tree. The second rule fails only because the fixture has a leaf of 0.
     forged.slots[0].new_balance[0] = -Fr::ONE;
     assert_eq!(
         violated(&forged),
-        [Rule::SenderBits, Rule::RecipientInclusion, Rule::NewRoot]
+        [Rule::SenderBits, Rule::RecipientInclusion]
     );
 }
 

@@ -1,4 +1,12 @@
-//! Tests of rollups, with the sequencer's own code as the prover.
+//! Tests of the sequencer together with the ledger's rules for rollups.
+
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+
+#[path = "../../tests/ledger/action_chain.rs"]
+mod action_chain;
+#[allow(dead_code, reason = "the tests of the ledger use the rest")]
+#[path = "../../tests/ledger/fixtures.rs"]
+mod fixtures;
 
 use pyralog_chain::ActionError;
 use pyralog_chain::rollup::{PriorityRequest, RegisteredAccount, RollupState};
@@ -27,7 +35,7 @@ use crate::action_chain::ActionChain;
 use crate::fixtures::{address, key};
 
 const NAME: Name = Name::from_static("pay");
-pub(crate) const SEQUENCER: u8 = 1;
+const SEQUENCER: u8 = 1;
 /// Users, in the order of their registration.
 const ALICE: u8 = 2;
 const BOB: u8 = 3;
@@ -38,7 +46,7 @@ fn id(user: u8) -> RollupAccountId {
     RollupAccountId::new((user - ALICE).into())
 }
 
-pub(crate) fn action(action: RollupAction) -> Action {
+fn action(action: RollupAction) -> Action {
     Action::Rollup {
         rollup: NAME,
         action: Box::new(action),
@@ -70,15 +78,15 @@ fn payment(from: u8, to: Option<u8>, amount: u128, nonce: u64) -> RollupTransact
     }
 }
 
-pub(crate) struct Rollup {
-    pub(crate) chain: ActionChain,
+struct Rollup {
+    chain: ActionChain,
     system: RollupSystem,
     prover: Prover,
 }
 
 impl Rollup {
     /// Creates a rollup with three accounts.
-    pub(crate) fn new(system: RollupSystem) -> Self {
+    fn new(system: RollupSystem) -> Self {
         let (statement, prover) = match system {
             RollupSystem::Snark => (
                 7,
@@ -175,7 +183,7 @@ impl Rollup {
     }
 
     /// Returns a valid batch that is full of transfers.
-    pub(crate) fn full_batch(&mut self) -> RollupBatch {
+    fn full_batch(&mut self) -> RollupBatch {
         self.fund();
         let transfers = (0..self.system.batch_capacity() as u64)
             .map(|nonce| (ALICE, payment(ALICE, Some(BOB), 1, nonce)));
@@ -439,7 +447,7 @@ fn creation_registration_and_deposits_are_checked() {
             ..Parameters::default()
         },
         Parameters {
-            block_compute_max: Compute::new(10_000_000),
+            block_compute_max: Compute::new(9_000_000),
             ..Parameters::default()
         },
     ] {
@@ -534,4 +542,16 @@ fn mempool_admits_only_transactions_that_can_settle() {
         .unwrap();
     rollup.submit(SEQUENCER, &batch).unwrap();
     assert_eq!(rollup.balances(), [0, 72, 0]);
+}
+
+#[test]
+#[ignore = "measurement; run it with --release -- --ignored --nocapture"]
+fn time_of_a_full_batch_is_reported() {
+    for system in [RollupSystem::Snark, RollupSystem::Stark] {
+        let mut rollup = Rollup::new(system);
+        let batch = action(RollupAction::SubmitBatch(rollup.full_batch()));
+        rollup
+            .chain
+            .measure_block(&format!("full batch, {system:?}"), SEQUENCER, vec![batch]);
+    }
 }

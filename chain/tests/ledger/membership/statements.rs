@@ -103,9 +103,9 @@ fn only_development_networks_accept_a_reveal_period_below_an_hour() {
                 action: Box::new(open),
             },
         );
-        let code = error.code();
+        let (code, proposal) = (error.code(), network.propose());
         assert_eq!(
-            network.run_block().receipts[0].outcome,
+            network.commit(&proposal).receipts[0].outcome,
             Outcome::Failed { action: 0, code }
         );
     }

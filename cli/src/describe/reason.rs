@@ -21,6 +21,7 @@ pub(crate) fn hint(reason: &str) -> String {
 
 /// Returns what the sender can do, if the message does not already say it. The reasons
 /// are the codes of the chain and of the mempool.
+#[expect(clippy::too_many_lines, reason = "a table of all reasons")]
 fn remedy(reason: &str) -> Option<&'static str> {
     Some(match reason {
         "compute_exceeded" => "the network counts more compute than this program: update it",
@@ -96,13 +97,6 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "pool_full" => "pass a higher --tip, or try again later",
         "sender_limit" => "wait until some of its transactions are final",
         "wrong_network" => "the node switched to another network: try again",
-        _ => return proof_remedy(reason),
-    })
-}
-
-/// Returns the remedy for an action with a statement or a proof.
-fn proof_remedy(reason: &str) -> Option<&'static str> {
-    Some(match reason {
         "unknown_statement" | "invalid_public_inputs" | "statement_exists" => {
             "`pyralog query statements` lists the statements"
         }

@@ -1,6 +1,6 @@
 //! `pyralog rollup sequencer`
 //!
-//! One thread serves JSON-RPC and fills the mempool. The main thread follows the chain and submits batches.
+//! The RPC thread fills the mempool. The main thread follows the chain and submits batches.
 //! It releases the lock before proving and before RPC requests.
 
 use std::net::SocketAddr;

@@ -127,27 +127,43 @@ fn proof_of_another_subject_is_not_written() {
     assert_eq!(run.code, 0, "{run:?}");
 }
 
-#[test]
-fn proof_of_an_older_state_is_saved_with_a_warning() {
-    let chain = Arc::new(Chain::solo("my-net"));
+/// Starts a node whose first `stale` proofs are about the state before its last block.
+fn start_lagging_prover(chain: &Arc<Chain>, mut stale: u32) -> FakeNode {
     let status = NodeStatus {
         height: Height::new(43),
         ..chain.status()
     };
-    let proof = chain.account_proof();
-    let node = start_chain_node(Arc::clone(&chain), move |call| match call.method.as_str() {
+    let mut proof = chain.account_proof();
+    start_chain_node(Arc::clone(chain), move |call| match call.method.as_str() {
         "pyralog_status" => Some(Reply::of(&status)),
-        "pyralog_prove" => Some(Reply::of(Hex(proof.clone()))),
+        "pyralog_prove" => {
+            match stale.checked_sub(1) {
+                Some(left) => stale = left,
+                None => proof.header.height = Height::new(44),
+            }
+            Some(Reply::of(Hex(proof.clone())))
+        }
         _ => None,
-    });
-    let shell = Shell::new();
-    let line = format!("account {} a.proof --timeout 300ms", chain::account());
-    let run = save(&shell, &node, &line);
+    })
+}
+
+const OLDER_STATE: &str = "warning: the proof is about the state before the last block";
+
+#[test]
+fn proof_of_the_current_state_is_awaited() {
+    let node = start_lagging_prover(&Arc::new(Chain::solo("my-net")), 2);
+    let line = format!("account {} a.proof", chain::account());
+    let run = save(&Shell::new(), &node, &line);
     assert_eq!(run.code, 0, "{run:?}");
-    let warning = "warning: the proof is about the state before the last block";
-    assert!(run.stderr.contains(warning), "{run:?}");
-    assert!(
-        node.request_params("pyralog_prove").len() > 1,
-        "it waits first"
-    );
+    assert!(!run.stderr.contains(OLDER_STATE), "{run:?}");
+    assert_eq!(node.request_params("pyralog_prove").len(), 3);
+}
+
+#[test]
+fn proof_of_an_older_state_is_saved_with_a_warning() {
+    let node = start_lagging_prover(&Arc::new(Chain::solo("my-net")), u32::MAX);
+    let line = format!("account {} a.proof --timeout 0s", chain::account());
+    let run = save(&Shell::new(), &node, &line);
+    assert_eq!(run.code, 0, "{run:?}");
+    assert!(run.stderr.contains(OLDER_STATE), "{run:?}");
 }

@@ -65,7 +65,20 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 statement,
                 proof,
             } => self.append_batch(log, *statement, proof),
+            Action::ReportLightClientAttack { evidence } => {
+                self.with_membership(|executor, sender| executor.report_attack(sender, evidence))
+            }
+            Action::Abci { .. } => self.accept_abci_transaction(),
         }
+    }
+
+    /// Accepts a transaction for the ABCI application, which executes it once the block is final.
+    fn accept_abci_transaction(&self) -> Result<Event, ActionFailure<R::Error>> {
+        // The first block writes the app hash at its end.
+        if self.height > Height::FIRST && self.state.get(&StateKey::AppHash)?.is_none() {
+            return Err(ActionError::UnsupportedAction.into());
+        }
+        Ok(events::abci(self.sender))
     }
 
     /// Runs an action that has passed [`shielded::check`]. Only shielding can fail.
@@ -258,7 +271,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
     }
 
     fn append(&mut self, journal: &Name, entry: &Value) -> Result<Event, ActionFailure<R::Error>> {
-        let (state_key, mut state) = self.journal(journal)?;
+        let (_, state) = self.journal(journal)?;
         match state.writers {
             Writers::Owner if state.owner != self.sender => {
                 return Err(ActionError::ForeignJournal.into());
@@ -266,27 +279,8 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             Writers::Keeper(_) => return Err(ActionError::WrongJournalType.into()),
             Writers::Owner | Writers::Anyone => {}
         }
-        let index = LeafIndex::new(state.entries.count().get());
-        let nodes = state
-            .entries
-            .append(entry)
-            .ok_or(ActionError::JournalFull)?;
-        for (position, root) in nodes {
-            let journal = journal.clone();
-            let bytes = StateValue::new(root.as_bytes().to_vec()).expect("a hash fits the state");
-            let key = StateKey::JournalNode {
-                journal,
-                place: position,
-            };
-            self.state.set(key, Some(bytes));
-        }
-        let value = StateValue::new(entry.to_vec()).expect("an entry of an action fits the state");
-        let key = StateKey::JournalEntry {
-            journal: journal.clone(),
-            index,
-        };
-        self.state.set(key, Some(value));
-        self.state.put(state_key, &state);
+        let index =
+            append_to_journal(self.state, journal, state, entry).ok_or(ActionError::JournalFull)?;
         Ok(events::append(journal, index))
     }
 
@@ -350,6 +344,32 @@ impl<R: StateReader> ActionExecutor<'_, R> {
     }
 }
 
+/// Appends an entry to a journal, and returns its index; `None` if the journal is full.
+pub(crate) fn append_to_journal<R: StateReader>(
+    state: &mut Overlay<R>,
+    name: &Name,
+    mut journal: JournalState,
+    entry: &[u8],
+) -> Option<LeafIndex> {
+    let value =
+        |bytes: &[u8]| StateValue::new(bytes.to_vec()).expect("entries and hashes fit the state");
+    let index = LeafIndex::new(journal.entries.count().get());
+    for (place, root) in journal.entries.append(entry)? {
+        let key = StateKey::JournalNode {
+            journal: name.clone(),
+            place,
+        };
+        state.set(key, Some(value(root.as_bytes())));
+    }
+    let key = StateKey::JournalEntry {
+        journal: name.clone(),
+        index,
+    };
+    state.set(key, Some(value(entry)));
+    state.put(journal_key(name), &journal);
+    Some(index)
+}
+
 /// Checks a period that a sender chooses. Too short: nobody can act within it. Too long: tokens stay locked.
 pub(crate) fn check_period(period: DurationMs) -> Result<(), ActionError> {
     let is_valid = (1_000..=30 * 24 * 3_600_000).contains(&period.get());
@@ -368,7 +388,7 @@ fn entry_key(namespace: &Name, key: &Key) -> StateKey {
     }
 }
 
-fn journal_key(journal: &Name) -> StateKey {
+pub(crate) fn journal_key(journal: &Name) -> StateKey {
     StateKey::Journal {
         journal: journal.clone(),
     }

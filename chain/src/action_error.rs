@@ -215,6 +215,10 @@ action_errors! {
         "the log belongs to another account",
     90 LogHeadMismatch "log_head_mismatch"
         "the batch does not begin at the head of the log",
+    91 HeaderNotCanonical "header_not_canonical"
+        "the header that the evidence calls canonical is not part of this chain",
+    92 ApplicationError "application_error"
+        "the ABCI application has returned an error code for the transaction",
 }
 
 impl ActionError {

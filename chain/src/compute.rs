@@ -91,9 +91,11 @@ pub fn action_compute(action: &Action) -> Compute {
         {
             MEMBERSHIP_COST + VERIFYING_KEY_COST
         }
-        Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
-            MEMBERSHIP_COST
-        }
+        Action::Staking(_)
+        | Action::Governance(_)
+        | Action::ReportEvidence { .. }
+        | Action::ReportLightClientAttack { .. } => MEMBERSHIP_COST,
+        Action::Abci { transaction } => WRITE_COST + stored(transaction.len()),
     })
 }
 

@@ -1,7 +1,7 @@
 //! Parameters and validator sets in force.
 //!
 //! A network with a membership stores both in its state. In other networks they are those of
-//! genesis.
+//! genesis, unless an ABCI application changes the validators.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_genesis::{Genesis, Membership, MembershipParameters, Parameters};
@@ -92,6 +92,16 @@ impl ValidatorSets {
             current: set.clone(),
             next: set,
             transition_count: 0,
+        }
+    }
+
+    /// Returns the sets after one more block, which has elected a set or not.
+    pub(crate) fn advance(&self, elected: Option<ValidatorSet>) -> Self {
+        Self {
+            last: self.current.clone(),
+            current: self.next.clone(),
+            next: elected.unwrap_or_else(|| self.next.clone()),
+            transition_count: self.transition_count + u64::from(self.last != self.current),
         }
     }
 }

@@ -82,6 +82,10 @@ pub(crate) fn notarize(digest: Hash) -> Event {
     )
 }
 
+pub(crate) fn abci(from: Address) -> Event {
+    event(Name::from_static("abci"), vec![attribute(FROM, &from)])
+}
+
 /// Returns the event of an action that concerns a validator, and may move tokens.
 pub(crate) fn validator(
     name: &'static str,

@@ -1,27 +1,24 @@
-//! Verifies and records evidence of double-signing, from a block or from a transaction.
+//! Verifies and records offences of validators, from a block or from a transaction.
 
-use borsh::BorshDeserialize;
-use pyralog_primitives::block::Header;
-use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::List;
 use pyralog_primitives::state::{OffenceState, StateKey};
-use pyralog_primitives::validators::{VALIDATOR_COUNT_MAX, Validator};
-use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{BasisPoints, Height};
+use pyralog_primitives::vote::{EvidenceError, Offence};
+use pyralog_primitives::{BasisPoints, Height, PublicKey};
 
+use crate::history::members_at;
 use crate::invalid_block::InvalidEvidence;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
 
-/// Records the offence, and returns the offender's share of the voting power at its height. If the
-/// block may not include the evidence, returns the reason as the inner error, and changes nothing.
-pub(crate) fn record_evidence<R: StateReader>(
+/// Records an offence, and returns the offender's share of the voting power at its height. `verify` checks
+/// the evidence against the key of the accused. If the block may not include the evidence, returns the reason as
+/// the inner error, and changes nothing.
+pub(crate) fn record_offence<R: StateReader>(
     state: &mut Overlay<R>,
     rules: &Rules,
     block: Height,
-    evidence: &Evidence,
+    offence: Offence,
+    verify: impl FnOnce(&PublicKey) -> Result<(), EvidenceError>,
 ) -> Result<Result<BasisPoints, InvalidEvidence>, StateError<R::Error>> {
-    let offence = evidence.offence();
     let (height, accused) = (offence.height, offence.validator);
     let age = rules.config.parameters.evidence_age_blocks_max;
     let oldest = Height::new(block.get().saturating_sub(age.get()));
@@ -32,14 +29,14 @@ pub(crate) fn record_evidence<R: StateReader>(
             oldest,
         }));
     }
-    let members = members_at(state, rules, height)?;
+    let members = members_at(state, &rules.validators, height)?;
     let Some(member) = members
         .iter()
         .find(|member| member.key.address() == accused)
     else {
         return Ok(Err(InvalidEvidence::UnknownValidator { accused }));
     };
-    if let Err(error) = evidence.verify(rules.genesis, &member.key) {
+    if let Err(error) = verify(&member.key) {
         return Ok(Err(error.into()));
     }
     let key = StateKey::Offence { offence };
@@ -53,30 +50,4 @@ pub(crate) fn record_evidence<R: StateReader>(
         .sum();
     let points = u128::from(member.power.get()) * BasisPoints::MAX.get() / total;
     Ok(Ok(BasisPoints::saturating(points)))
-}
-
-/// Returns the validators of a past height: the signers' set of the first transition from there on.
-fn members_at<R: StateReader>(
-    state: &Overlay<R>,
-    rules: &Rules,
-    height: Height,
-) -> Result<Vec<Validator>, StateError<R::Error>> {
-    /// Start of a stored transition. Decoding all of it would check each key, which costs more than the action pays.
-    type Prefix = (Header, Certificate, List<Validator, VALIDATOR_COUNT_MAX>);
-    let mut found = None;
-    let (mut below, mut above) = (0, rules.validators.transition_count);
-    while below < above {
-        let index = below.midpoint(above);
-        let key = StateKey::ValidatorSetTransition { index };
-        let prefix = state
-            .get(&key)?
-            .and_then(|bytes| Prefix::deserialize(&mut &bytes[..]).ok());
-        let (header, _, members) = prefix.ok_or(StateError::Corrupt { key })?;
-        if header.height < height {
-            below = index + 1;
-        } else {
-            (above, found) = (index, Some(members.into_vec()));
-        }
-    }
-    Ok(found.unwrap_or_else(|| rules.validators.last.iter().copied().collect()))
 }

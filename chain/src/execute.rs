@@ -22,17 +22,18 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::{Event, Outcome, Receipt};
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};
 use pyralog_primitives::transaction::TransactionBody;
-use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::vote::{Evidence, EvidenceError, Offence};
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{
-    Address, Amount, ByteCount, Compute, Height, Nonce, TimestampMs, TransactionId,
+    Address, Amount, ByteCount, Compute, Height, Nonce, PublicKey, TimestampMs, TransactionId,
 };
 
 use crate::action::ActionExecutor;
 use crate::action_error::{ActionError, ActionFailure};
 use crate::compute::{TRANSACTION_COMPUTE, action_compute};
-use crate::evidence::record_evidence;
+use crate::evidence::record_offence;
 use crate::fees::{Usage, expect_within_supply, fee, next_base_fee};
+use crate::history;
 use crate::invalid_block::InvalidEvidence;
 use crate::invalid_transaction::{Conditions, InvalidTransaction};
 use crate::membership::MembershipExecutor;
@@ -306,28 +307,39 @@ impl<'a, R: StateReader> Execution<'a, R> {
     ) -> Result<(), StateError<R::Error>> {
         let voters = &self.rules.validators.last;
         missed_blocks::record_missed_blocks(&mut self.state, certificate, voters)?;
+        history::record_parent(&mut self.state, self.rules, header, certificate)?;
         let proposer = self.context.proposer;
         match self.membership() {
-            Some(mut membership) => membership.begin_block(proposer, header, certificate),
+            Some(mut membership) => membership.begin_block(proposer, certificate),
             None => Ok(()),
         }
     }
 
-    /// Records and punishes an offence, with the proposer's operator as the reporter. If the block must not
-    /// include the evidence, returns the reason as the inner error, and changes nothing.
+    /// Verifies evidence, and then does the same as [`Self::record_offence`].
     pub(crate) fn record_evidence(
         &mut self,
         evidence: &Evidence,
     ) -> Result<Result<(), InvalidEvidence>, StateError<R::Error>> {
+        let genesis = self.rules.genesis;
+        self.record_offence(evidence.offence(), |key| evidence.verify(genesis, key))
+    }
+
+    /// Records and punishes an offence, with the proposer's operator as the reporter. If the block must not
+    /// include the evidence, returns the reason as the inner error, and changes nothing.
+    pub(crate) fn record_offence(
+        &mut self,
+        offence: Offence,
+        verify: impl FnOnce(&PublicKey) -> Result<(), EvidenceError>,
+    ) -> Result<Result<(), InvalidEvidence>, StateError<R::Error>> {
         let BlockContext {
             height, proposer, ..
         } = self.context;
-        let recorded = record_evidence(&mut self.state, self.rules, height, evidence)?;
+        let recorded = record_offence(&mut self.state, self.rules, height, offence, verify)?;
         if let Ok(power_share) = recorded
             && let Some(mut membership) = self.membership()
         {
             let reporter = membership.validator(proposer)?.operator;
-            membership.punish_double_sign(evidence.offence(), power_share, reporter)?;
+            membership.punish_double_sign(offence, power_share, reporter)?;
         }
         Ok(recorded.map(drop))
     }
@@ -371,7 +383,7 @@ fn byte_count(bytes: usize) -> ByteCount {
     ByteCount::new(bytes as u64)
 }
 
-fn failed_outcome(action: usize, error: ActionError) -> Outcome {
+pub(crate) fn failed_outcome(action: usize, error: ActionError) -> Outcome {
     Outcome::Failed {
         action: u16::try_from(action).expect("a transaction has at most 64 actions"),
         code: error.code(),

@@ -159,6 +159,11 @@ impl ForkTree {
         Some(&self.blocks.get(id)?.outcome.as_ref()?.tip)
     }
 
+    /// Returns the outcome of a block that is not final, if it is present.
+    pub(crate) fn outcome(&self, id: &BlockId) -> Option<&BlockOutcome> {
+        self.blocks.get(id)?.outcome.as_ref()
+    }
+
     /// Returns the blocks without an outcome among a block and its ancestors, lowest
     /// first, or `None` if the block is not in the tree.
     pub(crate) fn missing_outcomes(&self, id: &BlockId) -> Option<Vec<BlockId>> {

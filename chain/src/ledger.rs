@@ -151,7 +151,10 @@ impl<R: StateReader> Ledger<R> {
             .insert(id, block, ByteCount::new(bytes), outcome)?)
     }
 
-    fn check_bytes(rules: &Rules, facts: &[TransactionMetadata]) -> Result<(), InvalidBlock> {
+    pub(crate) fn check_bytes(
+        rules: &Rules,
+        facts: &[TransactionMetadata],
+    ) -> Result<(), InvalidBlock> {
         let mut left = Usage::block_capacity(&rules.config.parameters).bytes;
         for (index, facts) in facts.iter().enumerate() {
             let rest = left.get().checked_sub(facts.bytes.get());
@@ -164,7 +167,7 @@ impl<R: StateReader> Ledger<R> {
         Ok(())
     }
 
-    fn check_transactions(
+    pub(crate) fn check_transactions(
         &self,
         block: &Block,
         facts: &[TransactionMetadata],
@@ -198,7 +201,7 @@ impl<R: StateReader> Ledger<R> {
         }
     }
 
-    fn check_shielded_proofs(
+    pub(crate) fn check_shielded_proofs(
         rules: &Rules,
         block: &Block,
         facts: &[TransactionMetadata],
@@ -235,13 +238,7 @@ impl<R: StateReader> Ledger<R> {
             let recorded = execution.record_evidence(evidence)?;
             recorded.map_err(|reason| InvalidBlock::Evidence { index, reason })?;
         }
-        for (index, (transaction, facts)) in block.transactions.iter().zip(facts).enumerate() {
-            let applied = execution.apply(to_executable(transaction, facts));
-            applied.map_err(|error| match error {
-                ExecuteError::Invalid(reason) => InvalidBlock::Transaction { index, reason }.into(),
-                ExecuteError::State(error) => CheckError::State(error),
-            })?;
-        }
+        execute_transactions(&mut execution, block, facts)?;
         let effects = execution.finish()?;
         Ok(self.compute_outcome(block, effects))
     }
@@ -293,6 +290,29 @@ impl<R: StateReader> Ledger<R> {
             rules: parent.rules.after(&effects.writes),
         };
         BlockOutcome { tip, effects }
+    }
+
+    /// Finalizes a block whose outcome is present, without verifying the certificate.
+    pub(crate) fn finalize_unchecked(
+        &mut self,
+        id: &BlockId,
+        certificate: Certificate,
+    ) -> Result<CommitBatch, FinalizeError<R::Error>> {
+        let before = self.forks.last_final().clone();
+        let settled = self.forks.finalize(id);
+        let settled = settled.ok_or(FinalizeError::NotNext {
+            block: *id,
+            last: before.block,
+        })?;
+        let header = settled.block.header.clone();
+        self.provable = Some(ProvableState::new(header, certificate.clone(), before.tree));
+        Ok(CommitBatch {
+            block: settled.block,
+            certificate,
+            receipts: settled.outcome.effects.receipts,
+            write_set: settled.writes,
+            state_root: settled.outcome.tip.tree.root(),
+        })
     }
 
     /// Recomputes the missing outcomes of a block and its ancestors.
@@ -378,21 +398,7 @@ impl<R: StateReader> Application for Ledger<R> {
     ) -> Result<CommitBatch, FinalizeError<R::Error>> {
         self.recompute_outcomes(id)?;
         Self::check_certificate(self.known_tip(id), &certificate)?;
-        let before = self.forks.last_final().clone();
-        let settled = self.forks.finalize(id);
-        let settled = settled.ok_or(FinalizeError::NotNext {
-            block: *id,
-            last: before.block,
-        })?;
-        let header = settled.block.header.clone();
-        self.provable = Some(ProvableState::new(header, certificate.clone(), before.tree));
-        Ok(CommitBatch {
-            block: settled.block,
-            certificate,
-            receipts: settled.outcome.effects.receipts,
-            write_set: settled.writes,
-            state_root: settled.outcome.tip.tree.root(),
-        })
+        self.finalize_unchecked(id, certificate)
     }
 
     fn commit(&mut self, durable: Height) {
@@ -409,6 +415,22 @@ impl<R: StateReader> Application for Ledger<R> {
             .get(key)
             .map_err(|error| StateError::Read(error).into())
     }
+}
+
+/// Executes all transactions of a block; fails at the first invalid one.
+pub(crate) fn execute_transactions<R: StateReader>(
+    execution: &mut Execution<'_, R>,
+    block: &Block,
+    facts: &[TransactionMetadata],
+) -> Result<(), CheckError<R::Error>> {
+    for (index, (transaction, facts)) in block.transactions.iter().zip(facts).enumerate() {
+        let applied = execution.apply(to_executable(transaction, facts));
+        applied.map_err(|error| match error {
+            ExecuteError::Invalid(reason) => InvalidBlock::Transaction { index, reason }.into(),
+            ExecuteError::State(error) => CheckError::State(error),
+        })?;
+    }
+    Ok(())
 }
 
 pub(crate) fn to_executable<'a>(

@@ -4,6 +4,7 @@
 //! here does IO, reads a clock or draws randomness: time, height and state are inputs,
 //! write sets and receipts are outputs.
 
+pub mod abci;
 mod action;
 mod action_error;
 mod application;
@@ -16,6 +17,7 @@ mod evidence;
 mod execute;
 pub mod fees;
 mod fork_tree;
+mod history;
 mod invalid_block;
 mod invalid_transaction;
 mod ledger;

@@ -18,10 +18,8 @@ use crate::execute::{BlockContext, ExecutableTransaction, ExecuteError, Executio
 use crate::invalid_block::{CheckError, InvalidBlock};
 use crate::invalid_transaction::InvalidTransaction;
 use crate::ledger::{Ledger, TransactionMetadata, to_executable};
-use crate::overlay::StateReader;
-use crate::rules::{
-    BlockDraft, BodyRoots, Rules, earliest_time, height_after, next_height, time_after,
-};
+use crate::overlay::{StateError, StateReader};
+use crate::rules::{BlockDraft, BodyRoots, Rules, height_after, time_after};
 
 /// Minimum size of a transaction: its keys, numbers and signature alone are longer.
 const TRANSACTION_BYTES_MIN: ByteCount = ByteCount::new(180);
@@ -35,6 +33,48 @@ fn is_full<R: StateReader>(execution: &Execution<'_, R>, count: usize) -> bool {
     count == BLOCK_TRANSACTION_COUNT_MAX
         || left.bytes < TRANSACTION_BYTES_MIN
         || left.compute < TRANSACTION_COMPUTE
+}
+
+/// Candidates that a block includes, and those that it skips.
+pub(crate) struct Selection {
+    pub(crate) taken: Vec<Transaction>,
+    pub(crate) facts: Vec<TransactionMetadata>,
+    pub(crate) left_out: Vec<(TransactionId, InvalidTransaction)>,
+}
+
+/// Executes candidates until the block is full.
+pub(crate) fn fill_block<R: StateReader>(
+    execution: &mut Execution<'_, R>,
+    transactions: &mut dyn Iterator<Item = Transaction>,
+) -> Result<Selection, StateError<R::Error>> {
+    let (mut taken, mut facts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
+    while !is_full(execution, taken.len()) && left_out.len() < SKIPPED_COUNT_MAX {
+        let Some(transaction) = transactions.next() else {
+            break;
+        };
+        let own = TransactionMetadata::of(&transaction);
+        match execution.apply(to_executable(&transaction, &own)) {
+            Ok(()) => {
+                taken.push(transaction);
+                facts.push(own);
+            }
+            Err(ExecuteError::Invalid(reason)) => {
+                // The write limit is nearly reached. Trying the other candidates
+                // would take long for little gain.
+                let is_full = matches!(reason, InvalidTransaction::TooManyWrites { .. });
+                left_out.push((own.id, reason));
+                if is_full {
+                    break;
+                }
+            }
+            Err(ExecuteError::State(error)) => return Err(error),
+        }
+    }
+    Ok(Selection {
+        taken,
+        facts,
+        left_out,
+    })
 }
 
 /// Block built by this node. It is already in the fork tree.
@@ -64,7 +104,7 @@ impl<R: StateReader> Ledger<R> {
         draft: BlockDraft,
         transactions: &mut dyn Iterator<Item = Transaction>,
     ) -> Result<Proposal, CheckError<R::Error>> {
-        let context = self.context_after(parent, &draft)?;
+        let context = draft.context(self.tip(parent)?);
         let mut candidates = draft.evidence.clone();
         candidates.sort_by_cached_key(Canonical::encode);
         // The certificate is verified later: if it is invalid, the whole block is
@@ -79,29 +119,11 @@ impl<R: StateReader> Ledger<R> {
                 evidence.push(candidate);
             }
         }
-        let (mut taken, mut facts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-        while !is_full(&execution, taken.len()) && left_out.len() < SKIPPED_COUNT_MAX {
-            let Some(transaction) = transactions.next() else {
-                break;
-            };
-            let own = TransactionMetadata::of(&transaction);
-            match execution.apply(to_executable(&transaction, &own)) {
-                Ok(()) => {
-                    taken.push(transaction);
-                    facts.push(own);
-                }
-                Err(ExecuteError::Invalid(reason)) => {
-                    // The write limit is nearly reached. Trying the other candidates
-                    // would take long for little gain.
-                    let is_full = matches!(reason, InvalidTransaction::TooManyWrites { .. });
-                    left_out.push((own.id, reason));
-                    if is_full {
-                        break;
-                    }
-                }
-                Err(ExecuteError::State(error)) => return Err(error.into()),
-            }
-        }
+        let Selection {
+            taken,
+            facts,
+            left_out,
+        } = fill_block(&mut execution, transactions)?;
         let effects = execution.finish()?;
         let block = self.assemble(parent, draft, (taken, &facts), evidence);
         self.check_built_block(parent, &block, &facts)?;
@@ -128,20 +150,7 @@ impl<R: StateReader> Ledger<R> {
         parent.rules.check_parent_certificate(block)
     }
 
-    fn context_after(
-        &mut self,
-        parent: &BlockId,
-        draft: &BlockDraft,
-    ) -> Result<BlockContext, CheckError<R::Error>> {
-        let parent = self.tip(parent)?;
-        Ok(BlockContext {
-            height: next_height(parent),
-            time: draft.time.max(earliest_time(parent)),
-            proposer: draft.proposer,
-        })
-    }
-
-    fn assemble(
+    pub(crate) fn assemble(
         &self,
         parent: &BlockId,
         draft: BlockDraft,

@@ -13,6 +13,7 @@ use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Address, CertificateHash, GenesisHash, Height, TimestampMs};
 
 use crate::config::{ChainConfig, ValidatorSets};
+use crate::execute::BlockContext;
 use crate::invalid_block::InvalidBlock;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::statements::StatementRegistry;
@@ -44,10 +45,15 @@ impl Rules {
 
     /// Reads the rules from the state after a block.
     pub fn load<R: StateReader>(genesis: &Genesis, state: R) -> Result<Self, StateError<R::Error>> {
-        if genesis.membership().is_none() {
-            return Ok(Self::of(genesis));
-        }
         let state = Overlay::new(state);
+        if genesis.membership().is_none() {
+            let initial = Self::of(genesis);
+            let changed = state.read(&StateKey::ValidatorSets)?.map(Arc::new);
+            return Ok(Self {
+                validators: changed.unwrap_or(initial.validators),
+                ..initial
+            });
+        }
         Ok(Self {
             genesis: genesis.hash(),
             config: Arc::new(state.require(StateKey::Config)?),
@@ -160,6 +166,17 @@ pub struct BlockDraft {
     pub parent_certificate: Option<Certificate>,
     /// Evidence of offences, in any order. Invalid evidence is left out of the block.
     pub evidence: Vec<Evidence>,
+}
+
+impl BlockDraft {
+    /// Returns the context of the block on `parent`.
+    pub(crate) fn context(&self, parent: &Tip) -> BlockContext {
+        BlockContext {
+            height: next_height(parent),
+            time: self.time.max(earliest_time(parent)),
+            proposer: self.proposer,
+        }
+    }
 }
 
 /// Merkle roots of a block body.

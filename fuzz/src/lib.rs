@@ -25,6 +25,7 @@ use pyralog_p2p::MESSAGE_BYTES_MAX;
 use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::light_block::CompactLightBlock;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::merkle::{ConsistencyProof, InclusionProof};
 use pyralog_primitives::receipt::{Event, Receipt, ReceiptSummary};
@@ -48,7 +49,7 @@ pub type Decoder = fn(&[u8]);
 pub const STATEMENTS: &str = "statements";
 
 /// All decoders by name. Binary decoders are named like their golden values.
-pub const DECODERS: [(&str, Decoder); 48] = [
+pub const DECODERS: [(&str, Decoder); 49] = [
     ("append_proof", proofs::append_proof),
     ("attestation", proofs::attestation),
     ("block", check_round_trip::<Block>),
@@ -56,6 +57,7 @@ pub const DECODERS: [(&str, Decoder); 48] = [
     ("certificate", check_round_trip::<Certificate>),
     ("chain_proof", check_round_trip::<ChainProof>),
     ("command", values::check_command),
+    ("compact_light_block", check_round_trip::<CompactLightBlock>),
     ("connection", connection::serve_client),
     ("consistency_proof", check_round_trip::<ConsistencyProof>),
     ("encrypted_note", proofs::encrypted_note),

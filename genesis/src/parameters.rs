@@ -4,6 +4,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::{
     Amount, BlockCount, ByteCount, Compute, Domain, DurationMs, ParametersHash,
 };
+use schemars::JsonSchema;
 
 use crate::collector::ErrorCollector;
 use crate::errors::GenesisErrors;
@@ -16,7 +17,17 @@ pub const BLOCK_OVERHEAD_BYTES: ByteCount = ByteCount::new(40 * 1024);
 
 /// Parameters of a network. Those of a [`crate::Genesis`] are valid; check others with
 /// [`Parameters::check`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, serde::Serialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    serde::Serialize,
+    JsonSchema,
+)]
 pub struct Parameters {
     /// Maximum size of an encoded block.
     pub block_bytes_max: ByteCount,

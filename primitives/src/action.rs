@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
@@ -13,8 +14,10 @@ use crate::codec::{BoundError, Bytes};
 use crate::governance::GovernanceAction;
 use crate::hash::Hash;
 use crate::keys::Address;
+use crate::light_client_attack::LightClientAttack;
 use crate::merkle::Extension;
 use crate::rollup::RollupAction;
+use crate::schema::{self, json_schema_as};
 use crate::staking::StakingAction;
 use crate::storage::StorageAction;
 use crate::text::json_as_text;
@@ -38,7 +41,17 @@ pub type Key = Bytes<KEY_BYTES_MAX>;
 pub type Value = Bytes<VALUE_BYTES_MAX>;
 
 /// Operation of a transaction. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Action {
     /// Moves tokens from the sender.
@@ -148,13 +161,28 @@ pub enum Action {
         /// The proof and its public inputs.
         proof: ProofWithInputs,
     },
+    /// Reports that a validator signed a forged header for a light client.
+    ReportLightClientAttack {
+        /// The signature, and the two headers.
+        evidence: Box<LightClientAttack>,
+    },
+    /// Passes a transaction to the ABCI application of the network. It must be the only action of its
+    /// transaction.
+    Abci {
+        /// Transaction in the format of the application.
+        transaction: Value,
+    },
 }
 
 impl Action {
-    /// Reports whether the action has a proof, and so must be the only one of its transaction.
-    pub fn has_proof(&self) -> bool {
+    /// Reports whether the action must be the only one of its transaction: it has a proof, or it cannot be
+    /// rolled back.
+    pub fn must_be_alone(&self) -> bool {
         match self {
-            Self::Shielded(_) | Self::VerifyProof { .. } | Self::AppendBatch { .. } => true,
+            Self::Shielded(_)
+            | Self::VerifyProof { .. }
+            | Self::AppendBatch { .. }
+            | Self::Abci { .. } => true,
             Self::Rollup { action, .. } => matches!(**action, RollupAction::SubmitBatch(_)),
             Self::Auction { action, .. } => action.has_proof(),
             Self::Storage { action, .. } => matches!(**action, StorageAction::Respond { .. }),
@@ -191,14 +219,25 @@ impl Action {
             | Self::VerifyProof { .. }
             | Self::Auction { .. }
             | Self::Storage { .. }
-            | Self::AppendBatch { .. } => Amount::ZERO,
+            | Self::AppendBatch { .. }
+            | Self::ReportLightClientAttack { .. }
+            | Self::Abci { .. } => Amount::ZERO,
         }
     }
 }
 
 /// Write permission of a journal. New variants are appended at the end.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Writers {
@@ -287,6 +326,10 @@ impl BorshDeserialize for Name {
 }
 
 json_as_text!(Name);
+json_schema_as!(
+    Name,
+    schema::string("[a-z0-9]([a-z0-9._-]{0,62}[a-z0-9])?", "string")
+);
 
 #[cfg(test)]
 mod tests {

@@ -8,6 +8,7 @@ use std::str::FromStr;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
+use crate::schema::{self, json_schema_as};
 use crate::text::excerpt;
 
 /// Token amount in smallest units.
@@ -128,6 +129,8 @@ impl FromStr for Amount {
             .ok_or_else(too_large)
     }
 }
+
+json_schema_as!(Amount, schema::decimal(u128::BITS));
 
 impl serde::Serialize for Amount {
     /// Serializes the number of smallest units as a string.

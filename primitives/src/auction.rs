@@ -1,6 +1,7 @@
 //! Actions of sealed-bid auctions. These types are only encodings; `pyralog-chain` has the rules.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
@@ -10,7 +11,16 @@ use crate::zk::{FieldElement, Groth16Proof, StatementId};
 /// Action on an auction. New variants are appended at the end. An action with a proof must be the only
 /// one of its transaction.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AuctionAction {

@@ -7,6 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::amount::Amount;
 use crate::codec::BoundError;
+use crate::schema::{self, json_schema_as};
 use crate::text::json_as_text;
 
 const WHOLE: u16 = 10_000;
@@ -84,6 +85,10 @@ impl BorshDeserialize for BasisPoints {
 }
 
 json_as_text!(BasisPoints);
+json_schema_as!(
+    BasisPoints,
+    schema::string(r"100%|[1-9]?[0-9](\.[0-9]{1,2})?%", "basis points")
+);
 
 #[cfg(test)]
 mod tests {

@@ -5,6 +5,7 @@
 //! the block is proposed again.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::certificate::Certificate;
@@ -31,7 +32,17 @@ pub const BLOCK_TRANSACTION_COUNT_MAX: usize = 65_536;
 pub const BLOCK_EVIDENCE_COUNT_MAX: usize = 64;
 
 /// Block header. Its hash is the block id.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Header {
     /// Version of the protocol rules.
@@ -69,7 +80,16 @@ pub struct Header {
 /// Proof besides votes that a block is acceptable. Proof of work and proof of stake
 /// append their variants.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Seal {
@@ -89,7 +109,17 @@ impl Header {
 }
 
 /// Block with header and body.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Block {
     /// The header.

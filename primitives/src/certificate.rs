@@ -6,6 +6,7 @@
 //! so a light client can do it.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::{BatchItem, verify_batch};
@@ -16,10 +17,20 @@ use crate::keys::{BadSignature, PublicKey, Signature};
 use crate::numbers::{Height, Round, VotingPower};
 use crate::sign_bytes::SignBytes;
 use crate::validators::{VALIDATOR_COUNT_MAX, Validator, ValidatorIndex, ValidatorSet};
-use crate::vote::VoteKind;
+use crate::vote::{Vote, VoteKind};
 
 /// Proof that a block is final. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Certificate {
     /// Signature of the only validator of a development network.
@@ -54,7 +65,16 @@ impl Canonical for Certificate {
 /// Bitmap of validators: validator `i` is bit `i % 8` (least significant first) of byte
 /// `i / 8`.
 #[derive(
-    Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(transparent)]
 pub struct Signers(Bytes<{ VALIDATOR_COUNT_MAX / 8 }>);
@@ -178,6 +198,39 @@ impl Certificate {
             .map(|(key, signature)| BatchItem::new(key, signature, &message))
             .collect();
         Ok(verify_batch(&items)?)
+    }
+
+    /// Returns the power that the signers, who are members of `set`, have in `other`. Does not verify
+    /// their signatures. Returns zero if they are not a quorum of `set`.
+    pub fn signed_power_in(&self, set: &ValidatorSet, other: &ValidatorSet) -> VotingPower {
+        let signers = self.signatures(set).into_iter().flatten();
+        let powers = signers.filter_map(|(key, _)| {
+            let member = other.member(&key.address())?;
+            (member.key == key).then_some(member.power.get())
+        });
+        // Cannot overflow: the signers are distinct, and the total power of a set is bounded.
+        VotingPower::new(powers.sum())
+    }
+
+    /// Returns the votes of the signers; none if they are not a quorum of `set`. Does not verify them.
+    pub fn votes(&self, set: &ValidatorSet) -> Vec<Vote> {
+        let (kind, round) = match self {
+            Self::Solo { .. } => (VoteKind::Solo, Round::FIRST),
+            Self::Quorum { round, .. } => (VoteKind::Precommit, *round),
+        };
+        let vote = |(key, signature): (PublicKey, Signature)| Vote {
+            kind,
+            height: self.height(),
+            round,
+            value: Some(self.block_id()),
+            validator: key.address(),
+            signature,
+        };
+        self.signatures(set)
+            .into_iter()
+            .flatten()
+            .map(vote)
+            .collect()
     }
 
     /// Returns the keys and signatures over [`Self::sign_bytes`], after checking that the

@@ -13,6 +13,7 @@
 //! determines the data read from the file.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Value;
@@ -38,7 +39,7 @@ const VERSION_WITH_SET: u16 = 2;
 
 /// Claim about the chain with everything needed to verify it, except the validators of
 /// genesis.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChainProof {
     /// The claim.
@@ -64,7 +65,17 @@ impl Canonical for ChainProof {
 }
 
 /// Fact that a header commits to. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Claim {
     /// The value, or absence of a value, under a state key after the header's parent.
@@ -222,7 +233,7 @@ impl ChainProof {
                 found,
             });
         }
-        self.verify_claim()?;
+        let height = self.verify_claim()?;
         let (id, certified) = (header.id(), self.certificate.block_id());
         if certified != id || self.certificate.height() != header.height {
             return Err(ChainProofError::BlockMismatch {
@@ -232,7 +243,7 @@ impl ChainProof {
         }
         if let Some(proof) = &self.validator_set_proof {
             proof.verify(genesis, validators, header, &self.certificate)?;
-            return Ok(self.height());
+            return Ok(height);
         }
         if validators.root() != header.validators_root {
             return Err(ChainProofError::ValidatorSetMismatch {
@@ -240,7 +251,13 @@ impl ChainProof {
             });
         }
         self.certificate.verify(genesis, validators)?;
-        Ok(self.height())
+        Ok(height)
+    }
+
+    /// Verifies only that the header commits to the claim, and returns the same height as [`Self::verify`].
+    /// The caller must verify the header.
+    pub fn verify_claim(&self) -> Result<Height, ChainProofError> {
+        self.verify_path().map(|()| self.height())
     }
 
     fn height(&self) -> Height {
@@ -254,7 +271,7 @@ impl ChainProof {
         }
     }
 
-    fn verify_claim(&self) -> Result<(), ChainProofError> {
+    fn verify_path(&self) -> Result<(), ChainProofError> {
         let header = &self.header;
         match &self.claim {
             Claim::State { proof } => {

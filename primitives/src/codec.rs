@@ -13,8 +13,10 @@ use std::io::{Error, ErrorKind, Read, Write};
 use std::marker::PhantomData;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::de::{SeqAccess, Visitor};
 
+use crate::schema::{self, json_schema_as};
 use crate::text::{HexError, decode_hex, encode_hex, json_as_text};
 
 /// Type with a standalone encoding: in a message, a file or a database row.
@@ -59,6 +61,7 @@ pub trait Canonical: BorshSerialize + BorshDeserialize {
     BorshDeserialize,
     serde::Serialize,
     serde::Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Version {
@@ -231,6 +234,21 @@ impl<'de, T: serde::Deserialize<'de>, const MAX: usize> serde::Deserialize<'de> 
     }
 }
 
+impl<T: JsonSchema, const MAX: usize> JsonSchema for List<T, MAX> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        format!("List{MAX}Of{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        let items = generator.subschema_for::<T>();
+        schemars::json_schema!({ "type": "array", "items": items, "maxItems": MAX, "x-encoding": "list" })
+    }
+}
+
 /// Serde visitor that reads a JSON list and fails at the first excess item.
 struct ListVisitor<T, const MAX: usize>(PhantomData<T>);
 
@@ -337,6 +355,7 @@ impl<const MAX: usize> BorshDeserialize for Bytes<MAX> {
 }
 
 json_as_text!(Bytes<MAX>, const MAX: usize);
+json_schema_as!(Bytes<const MAX>, schema::with_length_max(schema::string("([0-9a-f]{2})*", "bytes"), 2 * MAX));
 
 fn check_count(what: &'static str, found: usize, max: usize) -> Result<(), BoundError> {
     if found <= max {

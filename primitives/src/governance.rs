@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Name;
@@ -11,6 +12,7 @@ use crate::amount::Amount;
 use crate::keys::Address;
 use crate::label::Label;
 use crate::numbers::{Height, ParameterValue, ProposalId, VotingPower};
+use crate::schema::{self, json_schema_as};
 use crate::staking::Registration;
 use crate::text::{excerpt, json_as_text};
 use crate::zk::{Relation, StatementId};
@@ -19,7 +21,17 @@ use crate::zk::{Relation, StatementId};
 pub type Title = Label<200>;
 
 /// Action of governance. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum GovernanceAction {
     /// Submits a proposal, pays its deposit, and starts its voting period.
@@ -39,7 +51,17 @@ pub enum GovernanceAction {
 }
 
 /// Change that a proposal makes. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ProposalContent {
     /// Changes nothing; records the opinion of the voters.
@@ -93,7 +115,16 @@ pub enum ProposalContent {
 
 /// Minimum release of the node, from a height on.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct Upgrade {
@@ -142,10 +173,23 @@ impl fmt::Display for Release {
 }
 
 json_as_text!(Release);
+json_schema_as!(
+    Release,
+    schema::string(r"(0|[1-9][0-9]{0,4})(\.(0|[1-9][0-9]{0,4})){2}", "release")
+);
 
 /// Vote on a proposal.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum VoteOption {

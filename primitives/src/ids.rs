@@ -50,6 +50,7 @@ macro_rules! typed_hash {
         }
 
         $crate::text::json_as_text!($name);
+        $crate::schema::json_schema_as!($name, $crate::schema::fixed_hex($crate::hash::Hash::BYTES));
     };
 }
 pub(crate) use typed_hash;

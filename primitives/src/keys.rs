@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 use crate::hash::Domain;
 use crate::ids::GenesisHash;
+use crate::schema::{self, json_schema_as};
 use crate::sign_bytes::{Purpose, SignBytes};
 use crate::text::{excerpt, fixed_bytes, json_as_text, text_as_hex};
 
@@ -230,6 +231,10 @@ impl FromStr for Address {
 }
 
 json_as_text!(Address);
+json_schema_as!(
+    Address,
+    schema::string("pyr1[02-9ac-hj-np-z]{38}", "address")
+);
 
 #[cfg(test)]
 #[allow(clippy::cast_possible_truncation, reason = "what tests count is small")]

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::codec::{BoundError, Bytes};
+use crate::schema::{self, json_schema_as};
 use crate::text::json_as_text;
 
 /// Text of 1 to `MAX` printable ASCII characters, without a space at either end. Other scripts are
@@ -57,6 +58,7 @@ impl<const MAX: usize> BorshDeserialize for Label<MAX> {
 }
 
 json_as_text!(Label<MAX>, const MAX: usize);
+json_schema_as!(Label<const MAX>, schema::with_length_max(schema::string("[!-~]([ -~]*[!-~])?", "string"), MAX));
 
 #[cfg(test)]
 mod tests {

@@ -8,6 +8,7 @@ use std::fmt;
 use std::num::ParseIntError;
 use std::str::FromStr;
 
+use crate::schema::{self, json_schema_as};
 use crate::text::{excerpt, json_as_text};
 
 /// Declares an integer newtype.
@@ -47,6 +48,7 @@ macro_rules! number {
         }
 
         json_as_text!($name);
+        json_schema_as!($name, schema::decimal(<$raw>::BITS));
     };
 }
 

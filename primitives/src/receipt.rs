@@ -4,6 +4,7 @@
 //! the events. So one event can be proved without the others.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{KEY_BYTES_MAX, NAME_BYTES_MAX, Name};
@@ -24,7 +25,17 @@ pub const ATTRIBUTE_COUNT_MAX: usize = 16;
 pub const ATTRIBUTE_BYTES_MAX: usize = 4 + KEY_BYTES_MAX;
 
 /// Result of executing a transaction in the block that includes it.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Receipt {
     /// Id of the transaction.
@@ -42,7 +53,17 @@ impl Canonical for Receipt {
 }
 
 /// Outcome of execution. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Outcome {
     /// Every action took effect.
@@ -60,7 +81,17 @@ pub enum Outcome {
 }
 
 /// Event emitted by a transaction, for subscribers and queries.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Event {
     /// Kind of event, such as `transfer`.
@@ -70,7 +101,17 @@ pub struct Event {
 }
 
 /// Named value of an event.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Attribute {
     /// Name of the attribute.
@@ -88,7 +129,16 @@ impl Canonical for Event {
 
 /// Receipt with the Merkle root of its events instead of the events.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptSummary {
@@ -104,7 +154,16 @@ pub struct ReceiptSummary {
 
 /// Summary of an outcome. New variants are appended at the end.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum OutcomeSummary {

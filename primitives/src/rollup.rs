@@ -4,6 +4,7 @@
 //! a new root only with a proof. These types are only encodings; `pyralog-chain` has the rules.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Name;
@@ -30,7 +31,17 @@ fixed_bytes!(
 text_as_hex!(RollupKey);
 
 /// Action on a rollup. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum RollupAction {
     /// Creates the rollup, with the sender as its sequencer.
@@ -60,7 +71,16 @@ pub enum RollupAction {
 
 /// Transfer or withdrawal that the owner of a rollup account signs.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct RollupTransaction {
@@ -96,7 +116,16 @@ pub fn signing_context(genesis: GenesisHash, rollup: &Name, recipient: Address) 
 
 /// Change of the accounts of a rollup. New variants are appended at the end.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum RollupOperation {
@@ -126,7 +155,17 @@ impl Canonical for RollupOperations {
 }
 
 /// Batch of operations with its proof.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct RollupBatch {
     /// Number of earlier batches.
@@ -140,7 +179,17 @@ pub struct RollupBatch {
 }
 
 /// Validity proof of a batch. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum RollupProof {
     /// Groth16 proof, which also covers the signatures.

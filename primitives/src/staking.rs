@@ -1,6 +1,7 @@
 //! Actions of validators and delegators.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
@@ -15,7 +16,17 @@ use crate::sign_bytes::{Purpose, SignBytes};
 pub type Moniker = Label<32>;
 
 /// Action of a validator's operator or of a delegator. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum StakingAction {
     /// Registers a validator. The sender becomes its operator and first delegator.
@@ -73,7 +84,17 @@ pub enum StakingAction {
 }
 
 /// Name and consensus key of a new validator, with the key's consent to an operator.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Registration {
     /// Display name.

@@ -8,6 +8,7 @@
 //! [`StateKey::Statement`] exist only in networks whose validators change.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{KEY_BYTES_MAX, Key, NAME_BYTES_MAX, Name, Writers};
@@ -36,6 +37,7 @@ use crate::zk::{FieldElement, StatementId};
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum StateKey {
@@ -230,6 +232,8 @@ pub enum StateKey {
         /// Name of the log.
         log: Name,
     },
+    /// App hash of the network's ABCI application: any bytes. Absent in other networks.
+    AppHash,
 }
 
 impl Canonical for Height {
@@ -299,7 +303,8 @@ impl StateKey {
             | Self::ShieldedPool
             | Self::ShieldedAction { .. }
             | Self::NoteRoot { .. }
-            | Self::Nullifier { .. } => 0,
+            | Self::Nullifier { .. }
+            | Self::AppHash => 0,
         }
     }
 
@@ -311,7 +316,16 @@ impl StateKey {
 
 /// Global chain data.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct ChainState {
@@ -337,6 +351,7 @@ impl Canonical for ChainState {
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct AccountState {
@@ -352,7 +367,16 @@ impl Canonical for AccountState {
 
 /// State of a namespace; created by the first write.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct NamespaceState {
@@ -365,7 +389,17 @@ impl Canonical for NamespaceState {
 }
 
 /// State of a journal.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct JournalState {
     /// Account that opened the journal.
@@ -383,7 +417,16 @@ impl Canonical for JournalState {
 /// Record that a hash was known, since when, and by whom. Only the first notarization
 /// counts.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct NotarizationState {
@@ -402,7 +445,16 @@ impl Canonical for NotarizationState {
 /// Record of a validator's offence. One offence is recorded once, regardless of the
 /// number of proofs.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct OffenceState {
@@ -432,6 +484,7 @@ impl Canonical for OffenceState {
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct MissedBlocksState {

@@ -17,6 +17,7 @@
 //! "absent" can be proved.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::VALUE_BYTES_MAX;
@@ -34,7 +35,17 @@ pub const STATE_VALUE_BYTES_MAX: usize = VALUE_BYTES_MAX + 1024;
 const DEPTH_MAX: usize = Hash::BYTES * 8;
 
 /// Proof of the value, or absence of a value, under one key for a given state root.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct StateProof {
     /// The key.
@@ -52,7 +63,17 @@ impl Canonical for StateProof {
 }
 
 /// Content at the end of a key's path.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum FoundLeaf {
     /// The leaf of the key itself, with this value.

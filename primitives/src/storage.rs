@@ -1,6 +1,7 @@
 //! Actions of storage audits, in which the keeper of a journal shows randomly chosen entries.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Value;
@@ -14,7 +15,17 @@ use crate::merkle::InclusionProof;
 pub const SAMPLE_COUNT: usize = 32;
 
 /// Action of a storage audit. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum StorageAction {
     /// Challenges the keeper. It replaces the sender's earlier challenge.
@@ -32,7 +43,17 @@ pub enum StorageAction {
 }
 
 /// Journal entry with its Merkle path.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct Opening {
     /// The entry.

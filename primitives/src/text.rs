@@ -180,6 +180,7 @@ macro_rules! text_as_hex {
         }
 
         $crate::text::json_as_text!($name);
+        $crate::schema::json_schema_as!($name, $crate::schema::fixed_hex($name::BYTES));
     };
 }
 pub(crate) use text_as_hex;

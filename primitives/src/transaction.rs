@@ -11,6 +11,7 @@
 use std::io::Read;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{ACTION_COUNT_MAX, Action};
@@ -33,7 +34,17 @@ pub const TRANSACTION_BYTES_MAX: usize = 256 * 1024;
 pub const NONCE_GAP_MAX: u64 = 64;
 
 /// Unsigned transaction: the content that the sender signs.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct TransactionBody {
     /// Format version.
@@ -80,7 +91,7 @@ impl TransactionBody {
         match &*self.actions {
             [] => Err(TransactionError::NoAction),
             [_] => Ok(()),
-            several if several.iter().any(Action::has_proof) => {
+            several if several.iter().any(Action::must_be_alone) => {
                 Err(TransactionError::ProofNotAlone)
             }
             _ => Ok(()),
@@ -153,7 +164,7 @@ pub enum SignError {
 }
 
 /// Signed transaction. Decoding enforces the maximum length, also inside a block.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Transaction {
     /// The signed content.
@@ -199,8 +210,10 @@ pub enum TransactionError {
     /// The transaction has no actions.
     #[error("the transaction has no action")]
     NoAction,
-    /// An action with a proof is one of several.
-    #[error("an action with a proof must be the only action of its transaction")]
+    /// An action with a proof, or for the ABCI application, is one of several.
+    #[error(
+        "an action with a proof, or for the ABCI application, must be the only action of its transaction"
+    )]
     ProofNotAlone,
     /// The transaction exceeds [`TRANSACTION_BYTES_MAX`].
     #[error("the transaction has {bytes} bytes, at most {TRANSACTION_BYTES_MAX} are allowed")]

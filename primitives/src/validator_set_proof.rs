@@ -16,13 +16,15 @@
 //! can forge a proof, also after they have left (long-range attack).
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::block::Header;
 use crate::certificate::{Certificate, CertificateError};
 use crate::codec::{Canonical, List};
 use crate::ids::GenesisHash;
-use crate::numbers::{Height, VotingPower};
+use crate::light_block::LightBlock;
+use crate::numbers::Height;
 use crate::validators::ValidatorSet;
 
 /// Maximum number of transitions in a proof. Too low: old networks cannot prove anything from
@@ -30,27 +32,20 @@ use crate::validators::ValidatorSet;
 pub const TRANSITION_COUNT_MAX: usize = 256;
 
 /// Last header of a validator set, with the proof that it is final.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ValidatorSetTransition {
-    /// The header.
-    pub header: Header,
-    /// Finality certificate of the header.
-    pub certificate: Certificate,
-    /// The set that signed the header.
-    pub validators: ValidatorSet,
-    /// The set of the next height.
-    pub next_validators: ValidatorSet,
-}
-
-impl Canonical for ValidatorSetTransition {
-    const ENCODED_BYTES_MAX: usize = Header::ENCODED_BYTES_MAX
-        + Certificate::ENCODED_BYTES_MAX
-        + 2 * ValidatorSet::ENCODED_BYTES_MAX;
-}
+pub type ValidatorSetTransition = LightBlock;
 
 /// Validator set of a header, with the transitions that lead to it.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct ValidatorSetProof {
     /// Transitions in ascending order of height.
@@ -175,12 +170,12 @@ impl ValidatorSetProof {
     }
 }
 
-fn verify_header(
+/// Verifies that a header belongs to the network, and that the set which it names has signed it.
+pub fn verify_certificate(
     genesis: GenesisHash,
     header: &Header,
     certificate: &Certificate,
     validators: &ValidatorSet,
-    trusted: &ValidatorSet,
 ) -> Result<(), ValidatorSetProofError> {
     let height = header.height;
     let is_consistent = header.genesis == genesis
@@ -190,10 +185,21 @@ fn verify_header(
         return Err(ValidatorSetProofError::Mismatch { height });
     }
     let verified = certificate.verify(genesis, validators);
-    verified.map_err(|error| ValidatorSetProofError::Certificate { height, error })?;
+    verified.map_err(|error| ValidatorSetProofError::Certificate { height, error })
+}
+
+fn verify_header(
+    genesis: GenesisHash,
+    header: &Header,
+    certificate: &Certificate,
+    validators: &ValidatorSet,
+    trusted: &ValidatorSet,
+) -> Result<(), ValidatorSetProofError> {
+    verify_certificate(genesis, header, certificate, validators)?;
     if has_trusted_quorum(certificate, validators, trusted) {
         Ok(())
     } else {
+        let height = header.height;
         Err(ValidatorSetProofError::Untrusted { height })
     }
 }
@@ -205,13 +211,5 @@ fn has_trusted_quorum(
     validators: &ValidatorSet,
     trusted: &ValidatorSet,
 ) -> bool {
-    let Ok(signatures) = certificate.signatures(validators) else {
-        return false;
-    };
-    let trusted_power = signatures.filter_map(|(key, _)| {
-        let member = trusted.member(&key.address())?;
-        (member.key == key).then_some(member.power.get())
-    });
-    // Cannot overflow: the signers are distinct, and the total power of a set is bounded.
-    trusted.is_quorum(VotingPower::new(trusted_power.sum()))
+    trusted.is_quorum(certificate.signed_power_in(validators, trusted))
 }

@@ -5,6 +5,7 @@
 //! construction, also for a decoded set.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{BoundError, Canonical, List};
@@ -22,7 +23,16 @@ pub const TOTAL_POWER_MAX: VotingPower = VotingPower::new(1 << 60);
 
 /// Member of a validator set.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct Validator {
@@ -44,7 +54,7 @@ impl ValidatorIndex {
 }
 
 /// Validator set of a height.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize, JsonSchema)]
 #[serde(transparent)]
 pub struct ValidatorSet {
     members: List<Validator, VALIDATOR_COUNT_MAX>,

@@ -1,6 +1,7 @@
 //! Votes, proposals, and evidence of equivocation.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{Canonical, required_option};
@@ -23,6 +24,7 @@ use crate::sign_bytes::{Purpose, SignBytes};
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum VoteKind {
@@ -53,6 +55,7 @@ pub type VotedValue = Option<BlockId>;
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct Prepared {
@@ -65,7 +68,16 @@ pub struct Prepared {
 
 /// Signed vote of one validator.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct Vote {
@@ -142,7 +154,16 @@ impl Vote {
 
 /// Signed proposal of a block (PBFT: pre-prepare).
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct SignedProposal {
@@ -190,7 +211,16 @@ impl SignedProposal {
 /// Self-contained proof that a validator equivocated; anyone can verify it at any time.
 /// New variants are appended at the end.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Evidence {
@@ -230,6 +260,7 @@ const _: () = assert!(Vote::ENCODED_BYTES_MAX <= SignedProposal::ENCODED_BYTES_M
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct Offence {

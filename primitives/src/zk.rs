@@ -4,6 +4,7 @@
 //! points, and verifies proofs.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::amount::Amount;
@@ -37,6 +38,7 @@ pub const STARK_INPUT_BYTES_MAX: usize = 256;
     BorshDeserialize,
     Serialize,
     Deserialize,
+    JsonSchema,
 )]
 pub struct StatementId(u32);
 
@@ -78,7 +80,17 @@ fixed_bytes!(
 text_as_hex!(NoteCiphertext);
 
 /// Relation that a statement proves. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Relation {
     /// The transfer circuit of the shielded pool. The pool uses the most recently registered
@@ -139,7 +151,17 @@ impl Canonical for Relation {
 }
 
 /// Proof with its public inputs. New variants are appended at the end.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ProofWithInputs {
     /// Groth16 proof.
@@ -170,7 +192,16 @@ impl ProofWithInputs {
 
 /// New note of the shielded pool.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct ShieldedOutput {
@@ -182,7 +213,16 @@ pub struct ShieldedOutput {
 
 /// Movement of tokens between the shielded pool and accounts. New variants are appended at the end.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ShieldedKind {
@@ -205,7 +245,16 @@ pub enum ShieldedKind {
 /// Action that spends two notes and creates two. Its proof is bound to the network and to the
 /// sender's key, whose signature covers the rest of the transaction.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct ShieldedAction {
@@ -240,7 +289,16 @@ impl ShieldedAction {
 
 /// Data of an executed shielded action that wallets scan.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct CompactAction {

@@ -117,6 +117,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         &[Primitives, Lock, Tree, Records, Sql, Cluster],
     ),
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree]),
+    ("chain/light", Chain, &[Primitives, Genesis]),
     (
         "chain/sequencer",
         Chain,

@@ -13,7 +13,6 @@ use pyralog_primitives::validators::{VALIDATOR_COUNT_MAX, Validator, ValidatorSe
 use super::state::{CANDIDATE_COUNT_MAX, Candidate, Candidates, ValidatorState, ValidatorStatus};
 use super::{ActionResult, MembershipExecutor, StateResult};
 use crate::action_error::ActionError;
-use crate::config::ValidatorSets;
 use crate::overlay::StateReader;
 
 /// Number of candidates that remain after an election, so that others can always apply.
@@ -97,12 +96,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
 || self.candidates()?.0.len() == CANDIDATE_COUNT_MAX
                     || self.candidates_in(&sets.next)?.len() < sets.next.count());
         let elected = if is_due { self.elect()? } else { None };
-        let advanced = ValidatorSets {
-            last: sets.current.clone(),
-            current: sets.next.clone(),
-            next: elected.unwrap_or_else(|| sets.next.clone()),
-            transition_count: sets.transition_count + u64::from(sets.last != sets.current),
-        };
+        let advanced = sets.advance(elected);
         if advanced != *sets {
             self.state.put(StateKey::ValidatorSets, &advanced);
         }

@@ -2,7 +2,7 @@
 //!
 //! The rules apply to networks whose genesis has a membership. A block runs them in this order:
 //!
-//! 1. `begin_block` stores the proof of a change of the set, and jails for downtime (`slashing.rs`);
+//! 1. `begin_block` jails for downtime (`slashing.rs`);
 //! 2. evidence in the block slashes and tombstones (`slashing.rs`);
 //! 3. transactions delegate (`staking.rs`), propose and vote (`governance.rs`);
 //! 4. `end_block` pays tips, completes unbondings (`unbonding.rs`), decides and executes proposals, mints rewards at
@@ -30,11 +30,9 @@ mod tally;
 mod unbonding;
 
 use pyralog_genesis::{Genesis, Membership, MembershipParameters, StakeParameters};
-use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::validator_set_proof::ValidatorSetTransition;
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Address, Amount, DurationMs, Height, TimestampMs};
 
@@ -50,6 +48,7 @@ pub(crate) use unbonding::{SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX};
 use crate::action_error::{ActionError, ActionFailure};
 use crate::config::{ChainConfig, ValidatorSets};
 use crate::fees::expect_within_supply;
+use crate::history;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
 
@@ -86,21 +85,8 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
     pub(crate) fn begin_block(
         &mut self,
         proposer: Address,
-        parent: &Header,
         certificate: &Certificate,
     ) -> StateResult<(), R> {
-        let sets = &self.rules.validators;
-        if sets.last != sets.current {
-            let transition = ValidatorSetTransition {
-                header: parent.clone(),
-                certificate: certificate.clone(),
-                validators: sets.last.clone(),
-                next_validators: sets.current.clone(),
-            };
-            let index = sets.transition_count;
-            self.state
-                .put(StateKey::ValidatorSetTransition { index }, &transition);
-        }
         match self.stake_parameters() {
             Some(parameters) => self.track_downtime(parameters, proposer, certificate),
             None => Ok(()),
@@ -285,6 +271,7 @@ pub(crate) fn write_genesis_state(genesis: &Genesis, state: &mut WriteSet) {
     state.put(StateKey::OpenProposals, &OpenProposals::default());
     state.put(StateKey::Config, &ChainConfig::of(genesis));
     state.put(StateKey::ValidatorSets, &sets);
+    history::write_genesis_state(state);
 }
 
 fn add(one: Amount, other: Amount) -> Amount {

@@ -6,17 +6,19 @@
 
 use pyralog_genesis::StakeParameters;
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::light_client_attack::LightClientAttack;
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::vote::{Evidence, EvidenceError, Offence};
-use pyralog_primitives::{Address, Amount, BasisPoints, BlockCount};
+use pyralog_primitives::{Address, Amount, BasisPoints, BlockCount, PublicKey};
 
 use super::state::{Offender, Offenders, Slash, ValidatorStatus};
 use super::{ActionResult, MembershipExecutor, StateResult, add, pro_rata, subtract};
 use crate::action_error::ActionError;
 use crate::events;
-use crate::evidence::record_evidence;
+use crate::evidence::record_offence;
+use crate::history;
 use crate::invalid_block::InvalidEvidence;
 use crate::overlay::StateReader;
 
@@ -26,7 +28,33 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         reporter: Address,
         evidence: &Evidence,
     ) -> ActionResult<Event, R> {
-        let recorded = record_evidence(self.state, self.rules, self.height, evidence)?;
+        let genesis = self.rules.genesis;
+        self.report_offence(reporter, evidence.offence(), |key| {
+            evidence.verify(genesis, key)
+        })
+    }
+
+    pub(crate) fn report_attack(
+        &mut self,
+        reporter: Address,
+        evidence: &LightClientAttack,
+    ) -> ActionResult<Event, R> {
+        if !history::is_canonical(self.state, &evidence.canonical)? {
+            return Err(ActionError::HeaderNotCanonical.into());
+        }
+        let genesis = self.rules.genesis;
+        self.report_offence(reporter, evidence.offence(), |key| {
+            evidence.verify(genesis, key)
+        })
+    }
+
+    fn report_offence(
+        &mut self,
+        reporter: Address,
+        offence: Offence,
+        verify: impl FnOnce(&PublicKey) -> Result<(), EvidenceError>,
+    ) -> ActionResult<Event, R> {
+        let recorded = record_offence(self.state, self.rules, self.height, offence, verify)?;
         let power_share = recorded.map_err(|reason| match reason {
             InvalidEvidence::InvalidProof(EvidenceError::BadSignature(_)) => {
                 ActionError::InvalidEvidenceSignature
@@ -36,11 +64,11 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             InvalidEvidence::Age { .. } => ActionError::ExpiredEvidence,
             InvalidEvidence::Repeated => ActionError::DuplicateEvidence,
         })?;
-        let reward = self.punish_double_sign(evidence.offence(), power_share, reporter)?;
+        let reward = self.punish_double_sign(offence, power_share, reporter)?;
         Ok(events::validator(
             "report_evidence",
             reporter,
-            evidence.accused(),
+            offence.validator,
             Some(reward),
         ))
     }

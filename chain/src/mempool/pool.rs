@@ -9,7 +9,7 @@ use std::sync::Arc;
 use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::{NONCE_GAP_MAX, TRANSACTION_BYTES_MAX};
 use pyralog_primitives::{
-    Address, Amount, ByteCount, Height, Nonce, SignedTransactionId, TransactionId,
+    Address, Amount, ByteCount, Height, Nonce, SignedTransactionId, TimestampMs, TransactionId,
 };
 
 use super::Accounts;
@@ -19,7 +19,7 @@ use super::pool_transaction::{ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolT
 use super::queue::{Arrival, Entry, Queue};
 use super::rules::AdmissionRules;
 use super::shielded::ShieldedIndex;
-use super::status::{Past, Standing, Status};
+use super::status::{EvictionReason, Past, RemovalReason, RemovedTransaction, Standing, Status};
 use crate::config::ChainConfig;
 use crate::statements::StatementRegistry;
 
@@ -239,6 +239,22 @@ impl Mempool {
     /// again has no effect.
     pub fn is_known(&self, id: &TransactionId) -> bool {
         self.ids.contains(&(*id).into()) || self.past.is_included(id)
+    }
+
+    /// Evicts a pending transaction. Later ones of its sender then wait for its nonce.
+    pub fn evict(
+        &mut self,
+        now: TimestampMs,
+        id: &TransactionId,
+        reason: EvictionReason,
+    ) -> Option<RemovedTransaction> {
+        let (sender, nonce) = self.get(id).map(|one| (one.sender(), one.nonce()))?;
+        let removed = RemovedTransaction {
+            id: self.remove(sender, nonce)?.id(),
+            reason: RemovalReason::Evicted { reason },
+        };
+        self.past.record(now, std::slice::from_ref(&removed));
+        Some(removed)
     }
 
     /// Returns the nonce for the sender's next transaction: the first that is neither on

@@ -1,6 +1,6 @@
 //! Status of transactions, including those that left the pool.
 
-use pyralog_primitives::{Amount, Height, Nonce, TimestampMs, TransactionId};
+use pyralog_primitives::{Amount, FailureCode, Height, Nonce, TimestampMs, TransactionId};
 
 use super::expiring_cache::ExpiringCache;
 use super::key::IdKey;
@@ -133,6 +133,17 @@ pub enum EvictionReason {
     /// A block has made the shielded transaction invalid.
     #[error(transparent)]
     Shielded(InvalidShielded),
+    /// The ABCI application does not accept the transaction.
+    #[error(
+        "the ABCI application has rejected the transaction with code {code}; the log of the node has its message"
+    )]
+    Application {
+        /// Code that `CheckTx` has returned.
+        code: FailureCode,
+    },
+    /// `PrepareProposal` of the ABCI application has dropped the transaction.
+    #[error("the ABCI application has left the transaction out of its proposal")]
+    NotProposed,
 }
 
 impl EvictionReason {
@@ -145,6 +156,8 @@ impl EvictionReason {
             Self::BalanceTooLow { .. } => "balance_too_low",
             Self::NonceTooLow { .. } => "nonce_too_low",
             Self::Shielded(invalid) => invalid.reason(),
+            Self::Application { .. } => "application_rejected",
+            Self::NotProposed => "application_dropped",
         }
     }
 

@@ -247,7 +247,9 @@ impl Model {
             | Action::Rollup { .. }
             | Action::Auction { .. }
             | Action::Storage { .. }
-            | Action::AppendBatch { .. } => {
+            | Action::AppendBatch { .. }
+            | Action::ReportLightClientAttack { .. }
+            | Action::Abci { .. } => {
                 unreachable!("the model has no proofs")
             }
             Action::Notarize { digest } => {
@@ -355,6 +357,8 @@ fn cost(action: &Action) -> u64 {
         | Action::Rollup { .. }
         | Action::Auction { .. }
         | Action::Storage { .. }
-        | Action::AppendBatch { .. } => unreachable!("the model has no proofs"),
+        | Action::AppendBatch { .. }
+        | Action::ReportLightClientAttack { .. }
+        | Action::Abci { .. } => unreachable!("the model has no proofs"),
     }
 }

@@ -19,7 +19,7 @@ mod layout;
 mod value;
 
 pub use self::columns::{KeyError, split_key_column};
-pub use self::layout::{KeyLayout, cell_text, parse_cell};
+pub use self::layout::{KeyLayout, cell_text, key_column_text, parse_cell, scalar_type};
 use crate::datum::Datum;
 
 const NULL_FIRST: u8 = 0;

@@ -89,8 +89,8 @@ pub use enumeration::{EnumError, EnumLabel, EnumType};
 pub use error::{Excerpt, InputError, SqlState};
 pub use jsonb::{JSONB_DEPTH_MAX, Jsonb, JsonbArray, JsonbNumber, JsonbObject, JsonbTooDeep};
 pub use key::{
-    ColumnOrder, IndexId, KeyBuilder, KeyError, KeyLayout, cell_text, parse_cell, prefix_end,
-    split_key_column,
+    ColumnOrder, IndexId, KeyBuilder, KeyError, KeyLayout, cell_text, key_column_text, parse_cell,
+    prefix_end, scalar_type, split_key_column,
 };
 pub use modifier::{CharacterLimit, NumericModifier, SecondsPrecision};
 pub use numeric::{NUMERIC_INTEGER_DIGITS_MAX, NUMERIC_SCALE_MAX, Numeric, NumericOverflow};

@@ -1,11 +1,14 @@
 //! Consistent reads of the state at one height.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use pyralog_primitives::action::{Key, Name};
+use pyralog_primitives::action::{Key, Name, Writers};
 use pyralog_primitives::block::Block;
+use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::merkle::Peaks;
 use pyralog_primitives::receipt::Receipt;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{JournalState, StateKey};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Domain, GenesisHash, Hash, Height, TransactionId};
 use pyralog_tree::StateTree;
@@ -342,6 +345,46 @@ impl View {
             }
             cursor.next();
         }
+    }
+
+    /// Reports whether the entries and nodes of all journals are exactly those that the journals commit to. They are
+    /// outside the state tree, so the import of a snapshot does not verify them.
+    pub fn has_valid_journals(&self) -> Result<bool, ReadError> {
+        // Committed and recomputed peaks. The rows of journals come before those of their entries.
+        let mut journals: BTreeMap<Name, (Peaks, Peaks)> = BTreeMap::new();
+        let (mut is_valid, mut unmatched_nodes) = (true, 0_i64);
+        self.for_each(|key, value| {
+            match key {
+                StateKey::Journal { journal } => match JournalState::decode(value) {
+                    Ok(state) if matches!(state.writers, Writers::Keeper(_)) => {}
+                    Ok(state) => drop(journals.insert(journal, (state.entries, Peaks::default()))),
+                    Err(_) => is_valid = false,
+                },
+                StateKey::JournalEntry { journal, index } => {
+                    let peaks = journals.get_mut(&journal).map(|(_, peaks)| peaks);
+                    let nodes = peaks
+                        .filter(|peaks| peaks.count().get() == index.get())
+                        .and_then(|peaks| peaks.append(value));
+                    is_valid &= nodes.is_some();
+                    for (place, root) in nodes.into_iter().flatten() {
+                        let stored = self.get(&StateKey::JournalNode {
+                            journal: journal.clone(),
+                            place,
+                        })?;
+                        is_valid &= stored.is_some_and(|stored| *stored == *root.as_bytes());
+                        unmatched_nodes -= 1;
+                    }
+                }
+                StateKey::JournalNode { .. } => unmatched_nodes += 1,
+                _ => {}
+            }
+            Ok::<(), ReadError>(())
+        })?;
+        Ok(is_valid
+            && unmatched_nodes == 0
+            && journals
+                .values()
+                .all(|(committed, computed)| committed == computed))
     }
 
     /// Builds the state tree.

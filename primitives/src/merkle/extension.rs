@@ -6,6 +6,7 @@
 use std::io::Read;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::shape::{NodePosition, aligned_subtrees};
@@ -17,7 +18,7 @@ use crate::numbers::LeafCount;
 pub const EXTENSION_ROOT_COUNT_MAX: usize = 128;
 
 /// Entries after the first `from` ones of a list, up to `to`.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Parts", into = "Parts")]
 pub struct Extension {
     from: LeafCount,
@@ -71,8 +72,9 @@ impl BorshDeserialize for Extension {
 }
 
 /// Decoded extension, before the number of roots is checked.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(inline)]
 struct Parts {
     from: LeafCount,
     to: LeafCount,

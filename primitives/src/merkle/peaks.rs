@@ -6,6 +6,7 @@
 use std::io::Read;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::extension::Extension;
@@ -22,7 +23,9 @@ const PEAK_COUNT_MAX: usize = 64;
 
 /// Length of a list, and the roots of the perfect trees that it consists of (the peaks),
 /// largest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, BorshSerialize, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(try_from = "Parts", into = "Parts")]
 pub struct Peaks {
     count: u64,
@@ -156,8 +159,9 @@ impl BorshDeserialize for Peaks {
 }
 
 /// Decoded peaks, before their number is checked against the count.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(inline)]
 struct Parts {
     count: LeafCount,
     roots: List<Hash, PEAK_COUNT_MAX>,

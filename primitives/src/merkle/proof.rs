@@ -1,6 +1,7 @@
 //! Inclusion and consistency proofs of append-only trees, and their verification.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::lanes::{hash_leaf, hash_parent};
@@ -18,7 +19,17 @@ const INCLUSION_PATH_MAX: usize = 64;
 const CONSISTENCY_PATH_MAX: usize = INCLUSION_PATH_MAX + 1;
 
 /// Proof that a record is at an index of a list.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct InclusionProof {
     /// Length of the list.
@@ -34,7 +45,17 @@ impl Canonical for InclusionProof {
 }
 
 /// Proof that a list starts with an earlier, shorter version of it.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
 #[serde(deny_unknown_fields)]
 pub struct ConsistencyProof {
     /// Earlier length.

@@ -19,6 +19,7 @@ use std::ops::Range;
     borsh::BorshDeserialize,
     serde::Serialize,
     serde::Deserialize,
+    schemars::JsonSchema,
 )]
 #[serde(deny_unknown_fields)]
 pub struct NodePosition {

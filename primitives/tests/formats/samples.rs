@@ -395,6 +395,46 @@ pub(crate) fn proof_applications_body() -> TransactionBody {
     }
 }
 
+/// Returns a body with the actions for light clients and ABCI applications. It shows the format, and is not valid.
+pub(crate) fn light_and_abci_body() -> TransactionBody {
+    let canonical = block().header;
+    let forged = Header {
+        parent: canonical.id(),
+        ..canonical.clone()
+    };
+    let evidence = Box::new(pyralog_primitives::light_client_attack::LightClientAttack {
+        vote: vote(VoteKind::Precommit, Some(forged.id())),
+        forged,
+        canonical,
+        bonded_height: Height::new(40),
+    });
+    let transaction = Bytes::new(b"key=value".to_vec()).unwrap();
+    let actions = vec![
+        Action::ReportLightClientAttack { evidence },
+        Action::Abci { transaction },
+    ];
+    TransactionBody {
+        actions: List::new(actions).unwrap(),
+        work: None,
+        ..body()
+    }
+}
+
+/// Returns a light block in which one validator leaves, one joins and one changes its power. It shows the
+/// format, and does not verify.
+pub(crate) fn compact_light_block() -> pyralog_primitives::light_block::CompactLightBlock {
+    let mut members: Vec<Validator> = validators().iter().copied().collect();
+    members[0].key = key(9).public_key();
+    members[1].power = VotingPower::new(7);
+    let block = pyralog_primitives::light_block::LightBlock {
+        header: chain_proof().header,
+        certificate: chain_proof().certificate,
+        validators: validators(),
+        next_validators: ValidatorSet::new(members).unwrap(),
+    };
+    block.compact(Some(&validators()))
+}
+
 /// Returns a set proof with one transition. It shows the format, and does not verify.
 pub(crate) fn validator_set_proof() -> ValidatorSetProof {
     let ChainProof {
@@ -705,6 +745,7 @@ pub(crate) fn state_keys() -> Vec<(&'static str, StateKey)> {
                 log: Name::new("a").unwrap(),
             },
         ),
+        ("state_key_app_hash", StateKey::AppHash),
         (
             "state_key_nullifier",
             StateKey::Nullifier {
@@ -849,6 +890,16 @@ macro_rules! for_each_sample {
             "validator_set_proof",
             pyralog_primitives::validator_set_proof::ValidatorSetProof,
             samples::validator_set_proof()
+        );
+        $visit!(
+            "transaction_body_of_light_and_abci",
+            TransactionBody,
+            samples::light_and_abci_body()
+        );
+        $visit!(
+            "compact_light_block",
+            pyralog_primitives::light_block::CompactLightBlock,
+            samples::compact_light_block()
         );
         $visit!("transaction", Transaction, samples::transaction());
         $visit!("receipt", Receipt, samples::receipt());

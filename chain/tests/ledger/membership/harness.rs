@@ -108,10 +108,13 @@ impl Harness {
         };
         for (key, found) in self.network.store.0.borrow().iter() {
             match key {
-                // Other tests cover missed blocks and transitions. The totals of proposals cover
+                // Other tests cover missed blocks, transitions and the journal of block ids. The totals of proposals cover
                 // the running tallies.
                 StateKey::MissedBlocks { .. }
                 | StateKey::ValidatorSetTransition { .. }
+                | StateKey::Journal { .. }
+                | StateKey::JournalEntry { .. }
+                | StateKey::JournalNode { .. }
                 | StateKey::Tally { .. }
                 | StateKey::Config
                 | StateKey::ValidatorSets => continue,

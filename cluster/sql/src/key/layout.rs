@@ -87,7 +87,7 @@ impl KeyLayout {
 }
 
 /// Returns the text of a column of a key; `None` for types whose keys are not readable.
-fn key_column_text(column_type: &ColumnType, column: &[u8]) -> Option<String> {
+pub fn key_column_text(column_type: &ColumnType, column: &[u8]) -> Option<String> {
     let value = column.get(1..)?;
     match column_type {
         ColumnType::Int2 => {
@@ -183,7 +183,7 @@ pub fn parse_cell(type_name: &str, text: &str) -> Option<Vec<u8>> {
 }
 
 /// Returns the type with this name, without its modifier, on which cells do not depend.
-fn scalar_type(name: &str) -> Option<ColumnType> {
+pub fn scalar_type(name: &str) -> Option<ColumnType> {
     let scalars = [
         ColumnType::Int2,
         ColumnType::Int4,

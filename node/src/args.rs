@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
 use pyralog_primitives::Height;
 
+use crate::abci::AbciArgs;
 use crate::roles::{ObeliskArgs, PyramidArgs};
 
 /// Heading of the options that the roles of a cluster refuse.
@@ -91,6 +92,17 @@ pub(crate) enum Command {
     /// Show the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
+    #[command(
+        about = "Serve the ledger to CometBFT, which replaces the consensus and the peers",
+        after_help = "\
+Works with CometBFT 0.38 and 1. RPC clients work as usual, but get no proofs.
+
+Examples:
+  pyralog-node --genesis net.toml --validator-key alice \\
+    --password-file alice.password abci init ./cometbft
+  pyralog-node --genesis net.toml abci"
+    )]
+    Abci(AbciArgs),
     /// Run a Pyramid member of a cluster: a replica of its database, which executes SQL
     #[command(after_help = "\
 Needs a directory from `pyralog cluster create` or `add`, or creates one with

@@ -27,6 +27,8 @@ pub(crate) struct Banner<'a> {
     pub(crate) validator: Option<Address>,
     /// Whether another machine signs for the validator.
     pub(crate) is_standby: bool,
+    /// Whether `CometBFT` drives the ledger.
+    pub(crate) is_under_cometbft: bool,
     pub(crate) height: Height,
 }
 
@@ -41,6 +43,7 @@ impl Banner<'_> {
         );
         let role = match self.validator {
             Some(address) => format!("validator {address}"),
+            None if self.is_under_cometbft => "ABCI application of CometBFT".to_owned(),
             None if self.is_standby => {
                 "standby: another machine signs for the validator".to_owned()
             }
@@ -49,6 +52,7 @@ impl Banner<'_> {
         let (rpc, metrics) = (self.rpc, self.metrics);
         let p2p = match self.p2p {
             Some(address) => address.to_string(),
+            None if self.is_under_cometbft => "none (CometBFT connects the nodes)".to_owned(),
             None => "none (p2p.enabled is false)".to_owned(),
         };
         let database = match self.database {

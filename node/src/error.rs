@@ -10,6 +10,7 @@ use pyralog_replica::OpenError;
 use pyralog_store::OpenError as StoreError;
 use pyralog_swarm::StartError;
 
+use crate::abci::AbciError;
 use crate::chain::{ChainStartError, ConsensusDataError, Halt};
 use crate::exit::Exit;
 use crate::roles::RoleError;
@@ -23,6 +24,9 @@ pub enum NodeError {
     /// A Pyramid or Obelisk member cannot start or continue.
     #[error(transparent)]
     Role(#[from] RoleError),
+    /// ABCI is not configured correctly.
+    #[error(transparent)]
+    Abci(#[from] AbciError),
     /// Neither `--dev` nor `--genesis` was given.
     #[error(
         "no network selected; use --dev for a development network, or --genesis FILE to join one"
@@ -284,6 +288,7 @@ impl NodeError {
             | Self::Keystore { .. } => Exit::Io,
             Self::Genesis { .. }
             | Self::Config(_)
+            | Self::Abci(_)
             | Self::DatabaseTrust(_)
             | Self::DatabaseTls(_)
             | Self::HalfOfDatabaseTls

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use pyralog_config::home_directory;
 use pyralog_genesis::ChainId;
 
-use crate::args::Args;
+use crate::args::{Args, Command};
 use crate::error::NodeError;
 
 /// Directories of a node.
@@ -34,6 +34,8 @@ use crate::error::NodeError;
 pub(crate) struct Home {
     pub(crate) directory: PathBuf,
     pub(crate) chain: PathBuf,
+    /// Set under `CometBFT`, whose blocks have no certificates and must not mix with others.
+    is_abci: bool,
 }
 
 impl Home {
@@ -45,7 +47,12 @@ impl Home {
             instance => format!("{chain_id}-{instance}"),
         };
         let chain = directory.join(name);
-        Ok(Self { directory, chain })
+        let is_abci = matches!(args.command, Some(Command::Abci(_)));
+        Ok(Self {
+            directory,
+            chain,
+            is_abci,
+        })
     }
 
     pub(crate) fn config(&self) -> PathBuf {
@@ -57,7 +64,12 @@ impl Home {
     }
 
     pub(crate) fn store(&self) -> PathBuf {
-        self.chain.join("store")
+        self.chain
+            .join(if self.is_abci { "abci-store" } else { "store" })
+    }
+
+    pub(crate) fn snapshots(&self) -> PathBuf {
+        self.chain.join("abci-snapshots")
     }
 
     pub(crate) fn database(&self) -> PathBuf {

@@ -94,7 +94,7 @@ pub(crate) fn write_files(home: &Home, network: &ChainSpec) -> Result<(), NodeEr
 pub(crate) fn validator_key(
     args: &Args,
     home: &Home,
-    genesis: &Genesis,
+    (genesis, has_app): (&Genesis, bool),
 ) -> Result<Option<SecretKey>, NodeError> {
     let key = match &args.validator_key {
         None if args.dev => development::validator_key(),
@@ -106,8 +106,8 @@ pub(crate) fn validator_key(
     };
     let given = key.public_key().address();
     let is_validator = genesis.validator_set().find(&given).is_some();
-    // With a membership, any key may be elected later.
-    if is_validator || genesis.membership().is_some() {
+    // With a membership or an ABCI application, any key may be elected later.
+    if is_validator || has_app || genesis.membership().is_some() {
         return Ok(Some(key));
     }
     let validators = genesis.validators().iter();

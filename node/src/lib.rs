@@ -12,6 +12,7 @@
 //!   matching code; it retries nothing silently;
 //! - neither a shutdown nor a kill loses acknowledged data.
 
+mod abci;
 mod args;
 mod banner;
 mod chain;
@@ -38,6 +39,7 @@ mod threads;
 mod ticker;
 mod tx_gossip;
 
+pub use abci::AbciError;
 pub use args::Args;
 pub use chain::{ConsensusDataError, Halt};
 pub use error::NodeError;

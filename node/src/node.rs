@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use pyralog_abci::snapshot::Snapshots;
+use pyralog_abci::{ExternalApp, LedgerApp};
 use pyralog_anchor::AnchorSettings;
 use pyralog_chain::Application;
 use pyralog_chain::mempool::Limits;
@@ -26,9 +28,10 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::abci::{self, CometBft};
 use crate::chain::{
-    AnyEngine, ChainComponents, ChainHead, Channels, Clock, ConsensusData, Feed, block_interval,
-    open_consensus_data, proposal_delay,
+    AbciThread, AnyEngine, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData,
+    Feed, block_interval, open_consensus_data, proposal_delay,
 };
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
@@ -40,9 +43,9 @@ use crate::home::Home;
 use crate::inputs::ChainSpec;
 use crate::peers;
 use crate::pool::{self, Pool, PoolHandle};
-use crate::rpc::{self, AdminToken, RpcContext, Server, SubscriptionBudget};
+use crate::rpc::{self, AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget};
 use crate::sync_status::SyncStatus;
-use crate::threads::{JoinOnDrop, NamedThread};
+use crate::threads::{JoinOnDrop, NamedThread, spawn};
 use crate::tx_gossip;
 
 /// A running node.
@@ -63,6 +66,14 @@ pub(crate) struct Node {
     pub(crate) p2p: Option<PeerAddress>,
     /// Connections to peers; dropping this closes them.
     pub(crate) swarm: Option<Swarm>,
+    pub(crate) is_under_cometbft: bool,
+}
+
+/// Engine that orders the blocks.
+pub(crate) enum ConsensusMode {
+    /// The engine of the genesis document, with the validator key and its replicated files, if any.
+    BuiltIn(Box<(Option<SecretKey>, Option<ConsensusDisks>)>),
+    CometBft(Box<CometBft>),
 }
 
 /// Bound listeners of the node.
@@ -74,14 +85,20 @@ struct Listeners {
 impl Node {
     /// Opens the chain, binds the listeners and starts all threads. Peer connections run
     /// on a separate runtime.
+    #[expect(
+        clippy::too_many_lines,
+        reason = "the order of the steps matters, and reads best in one place"
+    )]
     pub(crate) async fn start(
         network: ChainSpec,
-        (key, disks): (Option<SecretKey>, Option<ConsensusDisks>),
+        consensus: ConsensusMode,
         home: &Home,
         (settings, files): (Settings, FileLimits),
         (p2p_runtime, sql_threads): (&Handle, Option<SqlThreads>),
     ) -> Result<Self, NodeError> {
         let replica = open(&network, home, &settings, files)?;
+        let app = abci::connect_app(&settings.consensus, &network.genesis, &replica).await?;
+        let is_under_cometbft = matches!(consensus, ConsensusMode::CometBft(_));
         let metrics = Arc::new(Metrics::new(env!("CARGO_PKG_VERSION")));
         let sql_server = match sql_threads {
             Some(threads) => {
@@ -114,32 +131,59 @@ impl Node {
         };
         let health = Arc::new(shared.health(block_interval(network.genesis.consensus())));
         health.check_disk_space();
-        let swarm = peers::join(&network, home, &settings.p2p, key.as_ref(), p2p_runtime).await?;
+        let mut tasks = JoinSet::new();
+        let (key, swarm) = match consensus {
+            ConsensusMode::BuiltIn(signing) => {
+                let (key, disks) = *signing;
+                let swarm =
+                    peers::join(&network, home, &settings.p2p, key.as_ref(), p2p_runtime).await?;
+                let chain = (replica, app, swarm.as_ref().map(channels));
+                threads.0.extend(shared.start_chain(
+                    &network,
+                    home,
+                    &settings,
+                    (key.as_ref(), disks),
+                    chain,
+                )?);
+                if let Some(swarm) = &swarm {
+                    tasks.spawn(shared.follow_validators(swarm));
+                    let channel = swarm.channel(Channel::Transactions);
+                    let (pool, stop) = (shared.pool.clone(), shared.stop.clone());
+                    tasks.spawn_on(tx_gossip::run(channel, pool, pool_news, stop), p2p_runtime);
+                }
+                (key, swarm)
+            }
+            ConsensusMode::CometBft(cometbft) => {
+                tasks.spawn(abci::forward_transactions(
+                    cometbft.rpc.clone(),
+                    pool_news,
+                    shared.stop.clone(),
+                ));
+                threads.0.push(shared.start_abci_thread(
+                    &network,
+                    home,
+                    &settings,
+                    (replica, *cometbft),
+                ));
+                (None, None)
+            }
+        };
         let peers = swarm.as_ref().map(Swarm::handle);
-        let chain = (replica, swarm.as_ref().map(channels));
-        let consensus = (key.as_ref(), disks);
-        threads
-            .0
-            .extend(shared.start_chain(&network, home, &settings, consensus, chain)?);
         let context = RpcContext {
             queries: sql_server.as_ref().map(SqlServer::queries),
+            app: abci::app_address(&settings.consensus)?.map(AppQueries::new),
+            is_under_cometbft,
             ..shared.context(network, key.as_ref(), &settings, peers.clone(), admin_token)
         };
         let puzzles = rpc::PuzzleGate::new(&settings.rpc, context.genesis.hash(), shared.clock)?;
-        let mut tasks = JoinSet::new();
         let sql_database = sql_server.as_ref().map(|server| server.database().clone());
         let anchors = anchor_settings(&context.genesis, home, &settings.database, rpc)?;
         let watched = (peers.clone(), sql_database);
         tasks.spawn(Arc::clone(&health).run(watched, shared.stop.clone()));
         tasks.spawn(shared.clone().serve_health(listeners.metrics, health));
-        if let Some(swarm) = &swarm {
-            tasks.spawn(shared.follow_validators(swarm));
-            let channel = swarm.channel(Channel::Transactions);
-            let (pool, stop) = (shared.pool.clone(), shared.stop.clone());
-            tasks.spawn_on(tx_gossip::run(channel, pool, pool_news, stop), p2p_runtime);
-        }
         if let Some(server) = sql_server {
-            if let Some(anchors) = anchors {
+            // An anchor is useful only with the proof of its block.
+            if let Some(anchors) = anchors.filter(|_| !is_under_cometbft) {
                 // Anchors name its public key.
                 server.database().set_signing_key(anchors.keeper.clone());
                 let service = server.database().start_anchoring();
@@ -180,6 +224,7 @@ impl Node {
             database,
             p2p,
             swarm,
+            is_under_cometbft,
         })
     }
 }
@@ -248,7 +293,7 @@ impl SharedHandles {
         home: &Home,
         settings: &Settings,
         (key, disks): (Option<&SecretKey>, Option<ConsensusDisks>),
-        (replica, channels): (Replica, Option<Channels<SwarmChannel>>),
+        (replica, app, channels): (Replica, Option<ExternalApp>, Option<Channels<SwarmChannel>>),
     ) -> Result<Vec<NamedThread>, NodeError> {
         let is_takeover = disks.is_some();
         let memory = open_consensus(network, home, (key, disks))?;
@@ -257,6 +302,7 @@ impl SharedHandles {
         let parts = ChainComponents {
             settings: driver_settings(network, channels.is_some()),
             replica,
+            app,
             engine: AnyEngine::of(network.genesis.consensus(), own),
             signer: memory.signer,
             logs: memory.logs,
@@ -274,6 +320,34 @@ impl SharedHandles {
             stop: self.stop.clone(),
         };
         Ok(parts.start_threads()?)
+    }
+
+    fn start_abci_thread(
+        &self,
+        network: &ChainSpec,
+        home: &Home,
+        settings: &Settings,
+        (replica, cometbft): (Replica, CometBft),
+    ) -> NamedThread {
+        let thread = AbciThread {
+            app: LedgerApp::new(replica.ledger),
+            genesis: network.genesis.clone(),
+            skipped_upgrade: network.skipped_upgrade,
+            pool: self.pool.clone(),
+            committer: Committer {
+                store: Arc::clone(&self.store),
+                feed: Arc::clone(&self.feed),
+                metrics: Arc::clone(&self.metrics),
+                keep_blocks: Some(settings.store.keep_blocks).filter(|keep| keep.get() > 0),
+            },
+            snapshots: Snapshots(home.snapshots()),
+            snapshot_interval: cometbft.snapshot_interval,
+            snapshot_writer: None,
+        };
+        let stop = self.stop.clone();
+        spawn("abci", move |runtime| {
+            runtime.block_on(thread.run(cometbft.requests, stop))
+        })
     }
 
     fn follow_validators(&self, swarm: &Swarm) -> impl Future<Output = ()> + use<> {
@@ -314,6 +388,8 @@ impl SharedHandles {
             syncing: Arc::clone(&self.syncing),
             peers,
             queries: None,
+            app: None,
+            is_under_cometbft: false,
             admin_token,
             stop: self.stop.clone(),
             settings: settings.rpc.clone(),

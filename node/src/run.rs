@@ -12,6 +12,7 @@ use pyralog_telemetry::logs::{self, Format, LogControl};
 use tokio::runtime;
 use tokio::time::{sleep, timeout};
 
+use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
 use crate::chain::retire_guard;
@@ -20,7 +21,7 @@ use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, write_text};
 use crate::inputs::{ChainSpec, load_settings, validator_key, write_files};
-use crate::node::{Node, guard_home};
+use crate::node::{ConsensusMode, Node, guard_home};
 use crate::progress::show_progress;
 use crate::roles;
 use crate::shutdown::{self, Signals, run_until_stopped};
@@ -39,11 +40,15 @@ pub fn run(args: &Args) -> Result<(), NodeError> {
     match &args.command {
         Some(Command::Pyramid(role)) => roles::run_pyramid(args, role),
         Some(Command::Obelisk(role)) => roles::run_obelisk(args, role),
-        Some(Command::Config(_)) | None => run_node(args),
+        Some(Command::Config(_) | Command::Abci(_)) | None => run_node(args),
     }
 }
 
 /// Runs a node of a network, or shows its configuration.
+#[expect(
+    clippy::too_many_lines,
+    reason = "the order of the steps matters, and reads best in one place"
+)]
 fn run_node(args: &Args) -> Result<(), NodeError> {
     let network = ChainSpec::of(args)?;
     let home = Home::of(args, network.genesis.chain_id())?;
@@ -52,7 +57,27 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         return Ok(());
     }
     let loaded = load_settings(args, &home)?;
-    let key = validator_key(args, &home, &network.genesis)?;
+    let has_app = abci::app_address(&loaded.settings().consensus)?.is_some();
+    let key = validator_key(args, &home, (&network.genesis, has_app))?;
+    let abci = match &args.command {
+        Some(Command::Abci(AbciArgs {
+            command: Some(AbciCommand::Init { dir }),
+            ..
+        })) => {
+            abci::init_home(dir, &network.genesis, key.as_ref())?;
+            print_text(&format!(
+                "wrote {0}; next: cometbft init --home {0}\n",
+                dir.display()
+            ));
+            return Ok(());
+        }
+        Some(Command::Abci(_)) if has_app || args.validator_key.is_some() => {
+            let message = "CometBFT signs the votes and drives only the ledger; remove --validator-key and consensus.app";
+            return Err(AbciError::Unsupported(message).into());
+        }
+        Some(Command::Abci(abci)) => Some(abci),
+        _ => None,
+    };
     write_files(&home, &network)?;
     let log = start_log(args, &loaded)?;
     let has_line = has_status_line(args, &loaded);
@@ -92,8 +117,15 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
                     Some(member) if !is_standby => Some(member.take_over().await?),
                     _ => None,
                 };
-                let consensus = (key.clone().filter(|_| !is_standby), disks);
-                let validator = consensus.0.as_ref().map(|key| key.public_key().address());
+                let signing_key = key.clone().filter(|_| !is_standby && abci.is_none());
+                let validator = signing_key.as_ref().map(|key| key.public_key().address());
+                let consensus = match abci {
+                    Some(abci) => tokio::select! {
+                        cometbft = abci::accept_cometbft(abci, &network.genesis, &home, &settings) => ConsensusMode::CometBft(Box::new(cometbft?)),
+                        _ = signals.next_stop_signal() => return Ok(()),
+                    },
+                    None => ConsensusMode::BuiltIn(Box::new((signing_key, disks))),
+                };
                 let runtimes = (p2p_runtime.handle(), sql_threads.clone());
                 let settings = (settings.clone(), files);
                 let node = Node::start(network.clone(), consensus, &home, settings, runtimes).await;
@@ -217,6 +249,7 @@ fn banner(
         p2p: node.p2p,
         validator,
         is_standby,
+        is_under_cometbft: node.is_under_cometbft,
         height: node.feed.head().height,
     };
     banner.text()

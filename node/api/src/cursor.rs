@@ -1,10 +1,12 @@
 //! Position of an event reader.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
 use pyralog_primitives::text::excerpt;
 use pyralog_primitives::{Height, NumberError};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Position of an event: block height, transaction index, event index. Written as
@@ -66,6 +68,16 @@ impl FromStr for Cursor {
             position: small(position)?,
             event: small(event)?,
         })
+    }
+}
+
+impl JsonSchema for Cursor {
+    fn schema_name() -> Cow<'static, str> {
+        "Cursor".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "type": "string", "pattern": r"^[0-9]+\.[0-9]+\.[0-9]+$" })
     }
 }
 

@@ -78,7 +78,7 @@ impl RpcErrorKind {
         }
     }
 
-    fn from_code(code: i32) -> Option<Self> {
+    pub(crate) fn from_code(code: i32) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.code() == code)
     }
 }

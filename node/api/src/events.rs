@@ -4,22 +4,25 @@ use pyralog_primitives::action::Name;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::{Address, BlockId, Height, TransactionId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cursor::Cursor;
 
 /// Filter for events. A missing field matches every event.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct EventFilter {
     /// Name of the event, such as `transfer`.
+    #[schemars(skip_serializing_if = "Option::is_none")]
     pub name: Option<Name>,
     /// Address that the event involves.
+    #[schemars(skip_serializing_if = "Option::is_none")]
     pub address: Option<Address>,
 }
 
 /// An event and its position in the chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EventRecord {
     /// Position of the event; a client that reconnects resumes after it.
     pub cursor: Cursor,
@@ -30,7 +33,7 @@ pub struct EventRecord {
 }
 
 /// Message to a subscriber of events.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EventItem {
     /// An event occurred.
@@ -51,7 +54,7 @@ pub enum EventItem {
 }
 
 /// Message to a subscriber of blocks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BlockItem {
     /// A block is final and durable.

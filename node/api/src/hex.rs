@@ -1,10 +1,12 @@
 //! Canonical encoding as hex strings in JSON.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
 use pyralog_primitives::codec::{Canonical, DecodeError};
 use pyralog_primitives::text::{HexError, decode_hex, encode_hex};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -55,9 +57,24 @@ impl<T: Canonical> Serialize for Hex<T> {
     }
 }
 
+impl<T: JsonSchema> JsonSchema for Hex<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        format!("Hex{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let content = generator.subschema_for::<T>();
+        json_schema!({ "type": "string", "pattern": "^([0-9a-f]{2})*$", "x-canonical": content })
+    }
+}
+
 impl<'de, T: Canonical> Deserialize<'de> for Hex<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = <std::borrow::Cow<'_, str>>::deserialize(deserializer)?;
+        let text = <Cow<'_, str>>::deserialize(deserializer)?;
         text.parse().map_err(D::Error::custom)
     }
 }

@@ -21,8 +21,10 @@ mod cursor;
 mod error;
 mod events;
 mod hex;
+mod method_table;
 mod methods;
 mod node_views;
+mod openapi;
 mod openrpc;
 mod peer_views;
 mod puzzle;
@@ -40,15 +42,17 @@ pub use methods::{PyralogClient, PyralogServer};
 pub use node_views::{
     BlockView, GenesisView, Limits, NodeStatus, ReceiptView, ValidatorView, ValidatorsView,
 };
+pub use openapi::{ROUTES, Route, http_status, openapi_document};
 pub use openrpc::openrpc_document;
 pub use peer_views::{BanView, ForeignPeerView, PeerView, PeersView};
 pub use puzzle::{PuzzleSolvingClient, READ_BYTES_PER_UNIT, WorkChallenge};
 pub use query_views::{QueryColumn, QueryFormat, QueryResult};
 pub use state_views::{
-    AccountView, EntriesView, EntryView, ShieldedActionsView, StateView, StatementView,
-    StatementsView, state_json,
+    AbciQueryResult, AccountView, EntriesView, EntryView, ShieldedActionsView, StateView,
+    StatementView, StatementsView, decode_state_value, state_json,
 };
 pub use subject::Subject;
 pub use transaction_views::{
     PendingStatus, SimulationResult, SubmitOutcome, SubmitResponse, TransactionStatus, WaitFor,
+    failure_code,
 };

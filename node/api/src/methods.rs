@@ -3,25 +3,26 @@
 use jsonrpsee::core::SubscriptionResult;
 use jsonrpsee::proc_macros::rpc;
 use jsonrpsee::types::ErrorObjectOwned;
-use pyralog_primitives::action::{Key, Name};
+use pyralog_primitives::action::{Key, Name, Value as ActionValue};
 use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::light_block::CompactLightBlock;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
 };
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
 use crate::{
-    AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter, EventItem, GenesisView,
-    Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView, ShieldedActionsView,
-    SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
-    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
+    AbciQueryResult, AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter,
+    EventItem, GenesisView, Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView,
+    ShieldedActionsView, SimulationResult, StateView, StatementsView, Subject, SubmitOutcome,
+    SubmitResponse, TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 
-/// RPC methods of a node. [`crate::discover()`] describes each.
+/// RPC methods of a node. [`crate::openrpc_document`] describes each.
 #[rpc(server, client, namespace = "pyralog")]
 pub trait Pyralog {
     /// Submits a signed transaction. Submitting it again is no error.
@@ -106,6 +107,36 @@ pub trait Pyralog {
     /// Returns a proof file that can be verified with only the genesis document.
     #[method(name = "prove")]
     async fn prove(&self, subject: Subject) -> Result<Hex<ChainProof>, ErrorObjectOwned>;
+
+    /// Returns a proof without the proof of its validators, for light clients.
+    #[method(name = "lightProof")]
+    async fn light_proof(&self, subject: Subject) -> Result<Hex<ChainProof>, ErrorObjectOwned>;
+
+    /// Returns a header with its certificate and validators; the last one if no height is given. The validators are
+    /// differences to those of the height after `base`.
+    #[method(name = "lightBlock")]
+    async fn light_block(
+        &self,
+        height: Option<Height>,
+        base: Option<Height>,
+    ) -> Result<Hex<CompactLightBlock>, ErrorObjectOwned>;
+
+    /// Passes a query to the ABCI application.
+    #[method(name = "abciQuery")]
+    async fn abci_query(
+        &self,
+        path: String,
+        data: Option<ActionValue>,
+    ) -> Result<AbciQueryResult, ErrorObjectOwned>;
+
+    /// Executes a GraphQL query.
+    #[method(name = "graphql", with_extensions)]
+    async fn graphql(
+        &self,
+        query: String,
+        variables: Option<Map<String, Value>>,
+        operation_name: Option<String>,
+    ) -> Result<Box<RawValue>, ErrorObjectOwned>;
 
     /// Returns the validator set.
     #[method(name = "validators")]

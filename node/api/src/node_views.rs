@@ -8,10 +8,11 @@ use pyralog_primitives::{
     Address, Amount, BlockId, ByteCount, DurationMs, GenesisHash, Height, PublicKey, StateRoot,
     TimestampMs, VotingPower,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Status of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeStatus {
     /// Version of the node software.
     pub version: String,
@@ -45,7 +46,7 @@ pub struct NodeStatus {
 }
 
 /// A block with its finality certificate.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlockView {
     /// Block id.
     pub id: BlockId,
@@ -56,7 +57,7 @@ pub struct BlockView {
 }
 
 /// Receipt of a transaction and its position in the chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiptView {
     /// Height of the block.
     pub height: Height,
@@ -69,7 +70,7 @@ pub struct ReceiptView {
 }
 
 /// A validator.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ValidatorView {
     /// Display name.
     pub name: String,
@@ -82,7 +83,7 @@ pub struct ValidatorView {
 }
 
 /// The validator set at a height.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ValidatorsView {
     /// Height at which the validators vote.
     pub height: Height,
@@ -91,7 +92,7 @@ pub struct ValidatorsView {
 }
 
 /// The genesis of the network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GenesisView {
     /// Genesis hash. Compare it with one from a trusted source.
     pub hash: GenesisHash,
@@ -102,7 +103,7 @@ pub struct GenesisView {
 }
 
 /// Limits of this node. Error responses name the limit that a request exceeds.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Limits {
     /// Maximum size of a request body.
     pub body_bytes_max: ByteCount,

@@ -1,10 +1,11 @@
 //! Response types about peers.
 
 use pyralog_primitives::{PublicKey, TimestampMs};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Peers of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeersView {
     /// Address for peers: `KEY@IP:PORT`; `None` if peer-to-peer networking is disabled.
     pub address: Option<String>,
@@ -17,7 +18,7 @@ pub struct PeersView {
 }
 
 /// A connected peer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeerView {
     /// Public key.
     pub peer: PublicKey,
@@ -36,7 +37,7 @@ pub struct PeerView {
 }
 
 /// A banned peer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BanView {
     /// Public key.
     pub peer: PublicKey,
@@ -47,7 +48,7 @@ pub struct BanView {
 }
 
 /// A peer of another network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ForeignPeerView {
     /// Public key.
     pub peer: PublicKey,

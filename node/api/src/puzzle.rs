@@ -13,6 +13,7 @@ use pyralog_primitives::{GenesisHash, Hash, TimestampMs, WorkNonce};
 use pyralog_work::{
     Challenge, ClientId, Progress, Search, ServerNonce, StepCount, Subject, Target,
 };
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -44,7 +45,7 @@ const PREPAY_COUNT_MAX: usize = 8;
 const STEPS_PER_POLL: StepCount = StepCount::new(64);
 
 /// Challenge of a node. The client returns it unchanged with its solution.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct WorkChallenge {
     /// Genesis hash.
     pub network: GenesisHash,

@@ -1,10 +1,11 @@
 //! Response types about the SQL database.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 /// Format of the rows of a query.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum QueryFormat {
     /// Lists of JSON values.
@@ -15,11 +16,12 @@ pub enum QueryFormat {
 }
 
 /// Result of an SQL statement.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct QueryResult {
     /// Columns; none if the statement returns no rows.
     pub columns: Vec<QueryColumn>,
     /// Rows, each a list with a value for each column; `None` with the format `arrow`.
+    #[schemars(with = "Option<Vec<Vec<serde_json::Value>>>")]
     pub rows: Option<Box<RawValue>>,
     /// Rows as an Arrow IPC stream in base64; `None` with the format `json`.
     pub arrow: Option<String>,
@@ -30,7 +32,7 @@ pub struct QueryResult {
 }
 
 /// Column of a result.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QueryColumn {
     /// Name.
     pub name: String,

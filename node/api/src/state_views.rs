@@ -14,11 +14,12 @@ use pyralog_primitives::zk::{CompactAction, FieldElement, Relation, StatementId}
 use pyralog_primitives::{
     Address, Amount, Compute, Hash, Height, LeafCount, Nonce, RollupAccountId,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// An account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AccountView {
     /// Address.
     pub address: Address,
@@ -31,7 +32,7 @@ pub struct AccountView {
 }
 
 /// The value of a state key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StateView {
     /// The key.
     pub key: StateKey,
@@ -44,7 +45,7 @@ pub struct StateView {
 }
 
 /// An entry of a namespace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EntryView {
     /// The key.
     pub key: Key,
@@ -53,7 +54,7 @@ pub struct EntryView {
 }
 
 /// A page of entries of a namespace, in key order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EntriesView {
     /// The entries.
     pub entries: Vec<EntryView>,
@@ -64,7 +65,7 @@ pub struct EntriesView {
 }
 
 /// A registered statement.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StatementView {
     /// Id of the statement.
     pub id: StatementId,
@@ -77,7 +78,7 @@ pub struct StatementView {
 }
 
 /// The statement registry.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StatementsView {
     /// The statements in the order of their ids.
     pub statements: Vec<StatementView>,
@@ -88,7 +89,7 @@ pub struct StatementsView {
 }
 
 /// A page of shielded actions, and the pool after the last block.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ShieldedActionsView {
     /// The actions in order of execution, each with `height`, `nullifiers` and `outputs`.
     pub actions: Vec<CompactAction>,
@@ -100,6 +101,29 @@ pub struct ShieldedActionsView {
     pub balance: Amount,
     /// Height of the block after which the pool was read.
     pub height: Height,
+}
+
+/// Response of the ABCI application to a query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AbciQueryResult {
+    /// Error code of the application; 0 means success.
+    pub code: u32,
+    /// Message of the application.
+    pub log: String,
+    /// The value, in hex.
+    pub value: String,
+    /// Height that the application has read.
+    pub height: Height,
+}
+
+/// Returns a value as JSON, if the type of the key defines its format, or if it is text.
+pub fn decode_state_value(key: &StateKey, value: &[u8]) -> Option<Value> {
+    match key {
+        StateKey::Entry { .. } | StateKey::JournalEntry { .. } => {
+            std::str::from_utf8(value).ok().map(Value::from)
+        }
+        _ => state_json(key, value),
+    }
 }
 
 /// Returns a value of the state as JSON; `None` if its key defines no format, or the bytes are invalid.
@@ -144,8 +168,9 @@ pub fn state_json(key: &StateKey, value: &[u8]) -> Option<Value> {
         StateKey::VerifiedClaim { .. } | StateKey::NoteRoot { .. } | StateKey::Nullifier { .. } => {
             json::<Height>(value)
         }
-        StateKey::Entry { .. } | StateKey::JournalEntry { .. } | StateKey::JournalNode { .. } => {
-            None
-        }
+        StateKey::Entry { .. }
+        | StateKey::JournalEntry { .. }
+        | StateKey::JournalNode { .. }
+        | StateKey::AppHash => None,
     }
 }

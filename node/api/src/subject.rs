@@ -3,10 +3,11 @@
 use pyralog_primitives::action::Name;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{LeafIndex, TransactionId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Statement that a proof is requested for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Subject {
     /// The value of a state key, or its absence.

@@ -1,14 +1,16 @@
 //! Response types about transactions.
 
-use pyralog_primitives::receipt::Receipt;
+use pyralog_chain::ActionError;
+use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::{Amount, Height, TransactionId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::error::RpcError;
 
 /// Result of submitting a transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SubmitResponse {
     /// Transaction id, to wait for the transaction.
     pub transaction: TransactionId,
@@ -17,7 +19,7 @@ pub struct SubmitResponse {
 }
 
 /// Outcome of one of several transactions that were submitted together.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SubmitOutcome {
     /// The transaction was accepted.
@@ -51,7 +53,7 @@ impl From<Result<SubmitResponse, RpcError>> for SubmitOutcome {
 }
 
 /// Result of a simulated transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SimulationResult {
     /// Height of the last block, after which the transaction was simulated.
     pub height: Height,
@@ -64,7 +66,7 @@ pub struct SimulationResult {
 }
 
 /// Status of a pending transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum PendingStatus {
     /// An earlier nonce of the sender is missing.
@@ -76,7 +78,7 @@ pub enum PendingStatus {
 }
 
 /// Status of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "status", rename_all = "snake_case")]
 pub enum TransactionStatus {
     /// The transaction is in the mempool.
@@ -141,7 +143,7 @@ impl TransactionStatus {
 }
 
 /// Condition that a client waits for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitFor {
     /// The transaction is in a final block.
@@ -149,4 +151,15 @@ pub enum WaitFor {
     Final,
     /// The receipt can be proved.
     Provable,
+}
+
+/// Returns the failure code of a transaction, if it failed.
+pub fn failure_code(receipt: &Receipt) -> Option<String> {
+    match receipt.outcome {
+        Outcome::Applied { .. } => None,
+        Outcome::Failed { code, .. } => Some(match ActionError::from_code(code) {
+            Some(error) => error.reason().to_owned(),
+            None => format!("code_{code}"),
+        }),
+    }
 }

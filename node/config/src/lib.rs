@@ -43,6 +43,7 @@ pub use layers::Layers;
 pub use loaded::{Entry, LoadedConfig, PORTS_PER_INSTANCE};
 pub use origin::{LineNumber, Origin};
 pub use settings::{
-    DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings, LogFormat, LogSettings, LogThreshold,
-    MempoolSettings, MetricsSettings, P2pSettings, PeerNames, RpcSettings, Settings, StoreSettings,
+    ConsensusSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings, LogFormat,
+    LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,
+    RpcSettings, Settings, StoreSettings,
 };

@@ -235,6 +235,15 @@ settings! {
             at_least(8 * MIB, "each query reads from disk")
                 .at_most(TIB, "no machine has the memory");
     }
+    /// Application that consensus drives.
+    consensus: ConsensusSettings {
+        /// `ledger`, or an ABCI application beside it: `abci:tcp://HOST:PORT` or
+        /// `abci:unix://PATH`. All nodes of a network must run the same application.
+        app: String = "ledger", ANY;
+        /// File with the genesis state of the ABCI application, which `InitChain` passes
+        /// to it: the `app_state` of a genesis file of `CometBFT`.
+        app_state: FilePath = "", ANY;
+    }
     /// Storage of the chain.
     store: StoreSettings {
         /// Block cache size.

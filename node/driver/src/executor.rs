@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use pyralog_chain::abci::AppResults;
 use pyralog_chain::mempool::BlockSpace;
 use pyralog_chain::{
     Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, Ledger, Proposal,
@@ -107,6 +108,16 @@ impl<R: StateReader> Executor<R> {
     /// Returns the ledger.
     pub const fn ledger(&self) -> &Ledger<R> {
         &self.ledger
+    }
+
+    /// Adds the results of an ABCI application to a validated block, which must be finalized next.
+    pub fn add_app_results(
+        &mut self,
+        block: &Block,
+        results: AppResults,
+    ) -> Result<(), FinalizeError<R::Error>> {
+        let added = self.ledger.add_app_results(&block.id(), results);
+        added.map_err(|error| FinalizeError::Ledger(error.into()))
     }
 
     /// Returns the input of the next height.

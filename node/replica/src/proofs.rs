@@ -66,13 +66,27 @@ impl StateReader for LatestState<'_> {
 pub struct Prover {
     store: Arc<Store>,
     provable: Option<ProvableState>,
+    proves_validator_sets: bool,
 }
 
 impl Prover {
     /// Creates a prover for a store. `provable` is the latest state that a final header
     /// commits to, if there is one.
     pub fn new(store: Arc<Store>, provable: Option<ProvableState>) -> Self {
-        Self { store, provable }
+        Self {
+            store,
+            provable,
+            proves_validator_sets: true,
+        }
+    }
+
+    /// Leaves out the proofs of the validators, which a light client does not need.
+    #[must_use]
+    pub fn without_validator_sets(self) -> Self {
+        Self {
+            proves_validator_sets: false,
+            ..self
+        }
     }
 
     /// Proves the value of a key in the state, or that the key does not exist.
@@ -170,6 +184,9 @@ impl Prover {
         header: Header,
         certificate: Certificate,
     ) -> Result<ChainProof, ProofError> {
+        if !self.proves_validator_sets {
+            return Ok(ChainProof::new(claim, header, certificate));
+        }
         let state = LatestState(&self.store);
         let validator_set_proof = prove_validators(&header, &certificate, &state)?.map(Box::new);
         Ok(ChainProof {

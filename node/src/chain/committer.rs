@@ -37,21 +37,28 @@ pub(crate) struct Committer {
     pub(crate) metrics: Arc<Metrics>,
     /// Number of retained heights; `None` disables pruning.
     pub(crate) keep_blocks: Option<BlockCount>,
-    /// Event queue of the driver.
-    pub(crate) events: mpsc::Sender<Event>,
 }
 
 impl Committer {
-    /// Commits blocks until the channel closes. Queued blocks are committed first.
-    pub(crate) fn run(self, mut blocks: mpsc::Receiver<CommitRequest>) -> Result<(), Halt> {
+    /// Commits blocks until the channel closes, and reports each to the driver. Queued blocks are committed first.
+    pub(crate) fn run(
+        self,
+        mut blocks: mpsc::Receiver<CommitRequest>,
+        events: &mpsc::Sender<Event>,
+    ) -> Result<(), Halt> {
         self.finish_pruning()?;
         while let Some(block) = blocks.blocking_recv() {
+            let height = block.batch.block.header.height;
             self.commit(block)?;
+            // The receiver is gone once the driver has stopped.
+            let _ = events.blocking_send(Event::Durable(height));
+            self.prune(height)?;
         }
         Ok(())
     }
 
-    fn commit(&self, block: CommitRequest) -> Result<(), Halt> {
+    /// Writes a block durably, and publishes it.
+    pub(super) fn commit(&self, block: CommitRequest) -> Result<(), Halt> {
         let CommitRequest {
             batch,
             provable,
@@ -77,9 +84,7 @@ impl Committer {
             provable,
         };
         self.feed.publish(head, batch.receipts);
-        // The receiver is gone once the driver has stopped.
-        let _ = self.events.blocking_send(Event::Durable(height));
-        self.prune(height)
+        Ok(())
     }
 
     fn update_metrics(&self, header: &Header, chain: &ChainState) {
@@ -106,7 +111,8 @@ impl Committer {
         (oldest > 0).then_some(Height::new(oldest))
     }
 
-    fn prune(&self, height: Height) -> Result<(), Halt> {
+    /// Prunes old blocks, if that is due at this height.
+    pub(super) fn prune(&self, height: Height) -> Result<(), Halt> {
         let oldest = self.store.oldest();
         match self.prune_height(height).filter(|due| *due > oldest) {
             None => Ok(()),
@@ -136,7 +142,7 @@ impl Committer {
 }
 
 /// Returns the chain state after the block.
-fn chain_state(batch: &CommitBatch) -> ChainState {
+pub(super) fn chain_state(batch: &CommitBatch) -> ChainState {
     let written = batch.write_set.get(&StateKey::Chain).flatten();
     let state = written.and_then(|value| ChainState::decode(value).ok());
     state.expect("execution writes it at the end of each block")

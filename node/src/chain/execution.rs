@@ -1,10 +1,12 @@
 //! Execution thread: builds blocks, validates proposed ones, and applies final ones.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use pyralog_chain::FullBlock;
-use pyralog_chain::mempool::{Included, PoolTransaction};
+use pyralog_abci::ExternalApp;
+use pyralog_chain::mempool::{EvictionReason, Included, PoolTransaction};
+use pyralog_chain::{Application, FullBlock, Rules};
 use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -13,7 +15,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{Address, ByteCount, Height, Round, VotingPower};
+use pyralog_primitives::{Address, Amount, ByteCount, Height, Round, VotingPower};
 use pyralog_replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -25,6 +27,10 @@ use super::halt::Halt;
 use super::membership::{check_upgrade, log_rules};
 use super::proposal_delay::BuildRequest;
 use crate::pool::{MempoolUpdate, PoolHandle};
+
+/// Maximum number of times that a proposer selects transactions while the ABCI application rejects some. Too low:
+/// rejected transactions, which pay no fee, displace valid ones. Too high: they delay the proposal.
+const SELECTION_ATTEMPTS_MAX: usize = 8;
 
 /// Work for the ledger, processed in order.
 #[derive(Debug)]
@@ -40,6 +46,8 @@ pub(crate) enum ExecutionTask {
 /// The ledger, on a separate thread so that voting continues during execution.
 pub(crate) struct Execution {
     pub(crate) executor: Executor<DurableState>,
+    /// ABCI application beside the ledger; `None` if the network has none.
+    pub(crate) app: Option<ExternalApp>,
     /// Address that proposes the blocks built here; `None` for full nodes, which build
     /// none.
     pub(crate) proposer: Option<Address>,
@@ -61,7 +69,7 @@ impl Execution {
             self.executor.commit(self.feed.head().height);
             let event = match work {
                 ExecutionTask::Build(request) => self.build(request).await?,
-                ExecutionTask::Check(body) => self.check(&body)?,
+                ExecutionTask::Check(body) => self.check(&body).await?,
                 ExecutionTask::Finalize { body, certificate } => {
                     self.finalize(&body, certificate).await?;
                     continue;
@@ -75,13 +83,10 @@ impl Execution {
 
     async fn build(&mut self, request: BuildRequest) -> Result<Event, Halt> {
         let BuildRequest { evidence, is_empty } = request;
-        let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
         let candidates = if is_empty {
             Vec::new()
         } else {
-            self.pool
-                .candidates(base_fee, self.executor.block_space())
-                .await
+            self.candidates().await?
         };
         let template = BlockTemplate {
             time: Clock::now(),
@@ -92,7 +97,23 @@ impl Execution {
         };
         let start = Instant::now();
         let mut transactions = candidates.iter().map(PoolTransaction::transaction).cloned();
-        let proposal = self.executor.build(template, &mut transactions);
+        let proposal = if let Some(app) = &mut self.app {
+            let header = (template.time, template.proposer);
+            let (kept, dropped) = app
+                .prepare_proposal(self.executor.ledger(), header, transactions.collect())
+                .await?;
+            self.pool
+                .evict(
+                    dropped
+                        .into_iter()
+                        .map(|id| (id, EvictionReason::NotProposed))
+                        .collect(),
+                )
+                .await;
+            self.executor.build(template, &mut kept.into_iter())
+        } else {
+            self.executor.build(template, &mut transactions)
+        };
         let proposal = proposal.map_err(Halt::Build)?;
         self.metrics.chain.observe_execution(start.elapsed());
         if !candidates.is_empty() && proposal.block.transactions.is_empty() {
@@ -105,7 +126,33 @@ impl Execution {
         Ok(Event::Built(proposal.block))
     }
 
-    fn check(&mut self, body: &FullBlock) -> Result<Event, Halt> {
+    /// Returns the best transactions of the mempool. Evicts those that the application rejects.
+    async fn candidates(&mut self) -> Result<Vec<PoolTransaction>, Halt> {
+        let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
+        let mut attempt = 1;
+        loop {
+            let space = self.executor.block_space();
+            let mut candidates = self.pool.candidates(base_fee, space).await;
+            let Some(app) = &mut self.app else {
+                return Ok(candidates);
+            };
+            let rejected = app
+                .check_transactions(candidates.iter().map(PoolTransaction::transaction))
+                .await?;
+            let ids: BTreeSet<_> = rejected.iter().map(|(id, _)| *id).collect();
+            let evicted = rejected
+                .into_iter()
+                .map(|(id, code)| (id, EvictionReason::Application { code }));
+            self.pool.evict(evicted.collect()).await;
+            if ids.is_empty() || attempt == SELECTION_ATTEMPTS_MAX {
+                candidates.retain(|candidate| !ids.contains(&candidate.id()));
+                return Ok(candidates);
+            }
+            attempt += 1;
+        }
+    }
+
+    async fn check(&mut self, body: &FullBlock) -> Result<Event, Halt> {
         let block = body.block.id();
         let start = Instant::now();
         let checked = self.executor.validate(body).map_err(Halt::Validate)?;
@@ -114,12 +161,40 @@ impl Execution {
             let height = body.block.header.height;
             tracing::warn!(%height, %block, %reason, "invalid block proposed");
         }
-        let is_valid = checked.is_ok();
+        let mut is_valid = checked.is_ok();
+        // A late check of the last final block is not for the application.
+        let is_next = body.block.header.height > self.executor.ledger().info().height;
+        if is_valid
+            && is_next
+            && let Some(app) = &mut self.app
+        {
+            is_valid = app
+                .process_proposal(self.executor.ledger(), &body.block)
+                .await?;
+            if !is_valid {
+                tracing::warn!(%block, "the ABCI application has rejected a proposed block");
+            }
+        }
         Ok(Event::Checked { block, is_valid })
     }
 
     async fn finalize(&mut self, body: &FullBlock, certificate: Certificate) -> Result<(), Halt> {
         let rules_before = self.executor.ledger().rules().clone();
+        // An invalid block halts the node below, before the application sees it.
+        if let Some(app) = &mut self.app
+            && self
+                .executor
+                .validate(body)
+                .map_err(Halt::Validate)?
+                .is_ok()
+        {
+            let results = app
+                .finalize_block(self.executor.ledger(), &body.block)
+                .await?;
+            self.executor
+                .add_app_results(&body.block, results)
+                .map_err(Halt::Finalize)?;
+        }
         let finalized = self.executor.finalize(body, certificate);
         let FinalizedBlock {
             batch,
@@ -129,18 +204,12 @@ impl Execution {
             next,
         } = finalized.map_err(Halt::Finalize)?;
         log_rules(Some(&rules_before), &rules, self.proposer);
-        self.update_metrics(&batch, &rules.validators.last);
-        let followed = MempoolUpdate {
-            height: batch.block.header.height,
-            base_fee,
-            config: Arc::clone(&rules.config),
-            statements: Arc::clone(&rules.statements),
-            included: included_transactions(&batch.block, &batch.receipts),
-            touched: touched_accounts(&batch.write_set),
-            writes: Arc::clone(&batch.write_set),
-        };
+        update_metrics(&self.metrics, &batch, &rules.validators.last);
+        let height = batch.block.header.height;
         // Update the mempool before the next block is built from it.
-        self.pool.update(followed).await;
+        self.pool
+            .update(mempool_update(&batch, base_fee, &rules))
+            .await;
         let has_pending = self.pool.has_pending();
         let may_continue = check_upgrade(&rules.config, self.skipped_upgrade);
         if may_continue.is_ok() {
@@ -160,34 +229,71 @@ impl Execution {
                 rules,
             })
             .await;
+        if self.app.is_some() {
+            self.commit_app(height).await?;
+        }
         may_continue
     }
 
-    fn update_metrics(&self, batch: &CommitBatch, validators: &ValidatorSet) {
-        let header = &batch.block.header;
-        let consensus = &self.metrics.consensus;
-        consensus.set_height(header.height);
-        consensus.add_transactions(batch.block.transactions.len());
-        let bytes = batch
-            .block
-            .transactions
-            .iter()
-            .map(Transaction::encoded_bytes);
-        let bytes = bytes.map(ByteCount::get).sum();
-        consensus.set_block_size(ByteCount::new(bytes));
-        let (round, missing) = match &batch.certificate {
-            Certificate::Solo { .. } => (Round::FIRST, 0),
-            Certificate::Quorum { round, signers, .. } => {
-                let absent = validators
-                    .indexes()
-                    .filter(|index| !signers.contains(*index));
-                let power = absent.filter_map(|index| validators.get(index));
-                (*round, power.map(|validator| validator.power.get()).sum())
-            }
+    /// Commits a block in the application once it is durable in the store, and checks the pending transactions again.
+    async fn commit_app(&mut self, height: Height) -> Result<(), Halt> {
+        let mut heads = self.feed.subscribe();
+        let is_durable = tokio::select! {
+            biased;
+            head = heads.wait_for(|head| head.height >= height) => head.is_ok(),
+            () = self.commits.closed() => false,
         };
-        consensus.set_validators(validators.count());
-        consensus.set_round(round);
-        consensus.set_missing_power(VotingPower::new(missing));
+        // Otherwise the committer has reported an error, and the application must see no further block.
+        let Some(app) = self.app.as_mut().filter(|_| is_durable) else {
+            return Err(Halt::CommitterStopped);
+        };
+        app.commit().await?;
+        self.candidates().await.map(drop)
+    }
+}
+
+/// Sets the metrics of a final block.
+pub(super) fn update_metrics(metrics: &Metrics, batch: &CommitBatch, validators: &ValidatorSet) {
+    let header = &batch.block.header;
+    let consensus = &metrics.consensus;
+    consensus.set_height(header.height);
+    consensus.add_transactions(batch.block.transactions.len());
+    let bytes = batch
+        .block
+        .transactions
+        .iter()
+        .map(Transaction::encoded_bytes);
+    let bytes = bytes.map(ByteCount::get).sum();
+    consensus.set_block_size(ByteCount::new(bytes));
+    let (round, missing) = match &batch.certificate {
+        Certificate::Solo { .. } => (Round::FIRST, 0),
+        Certificate::Quorum { round, signers, .. } => {
+            let absent = validators
+                .indexes()
+                .filter(|index| !signers.contains(*index));
+            let power = absent.filter_map(|index| validators.get(index));
+            (*round, power.map(|validator| validator.power.get()).sum())
+        }
+    };
+    consensus.set_validators(validators.count());
+    consensus.set_round(round);
+    consensus.set_missing_power(VotingPower::new(missing));
+}
+
+/// Returns the effects of a final block on the mempool.
+pub(super) fn mempool_update(
+    batch: &CommitBatch,
+    base_fee: Amount,
+    rules: &Rules,
+) -> MempoolUpdate {
+    MempoolUpdate {
+        height: batch.block.header.height,
+        base_fee,
+        config: Arc::clone(&rules.config),
+        statements: Arc::clone(&rules.statements),
+        included: included_transactions(&batch.block, &batch.receipts),
+        touched: touched_accounts(&batch.write_set),
+        writes: Arc::clone(&batch.write_set),
     }
 }
 

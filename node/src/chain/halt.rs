@@ -1,5 +1,6 @@
 //! Fatal errors of the chain.
 
+use pyralog_abci::{AppError, LedgerAppError};
 use pyralog_chain::CheckError;
 use pyralog_driver::{BuildError, FinalizeError};
 use pyralog_primitives::governance::{Release, Upgrade};
@@ -34,6 +35,15 @@ pub enum Halt {
     /// The mempool could not read the state.
     #[error("cannot read the state: {0}")]
     Read(String),
+    /// The committer has stopped before a block was durable, and has reported why.
+    #[error("the last block was not written to the store")]
+    CommitterStopped,
+    /// The ABCI application has failed.
+    #[error(transparent)]
+    App(#[from] AppError),
+    /// The ledger cannot follow `CometBFT`.
+    #[error("cannot serve CometBFT: {0}")]
+    CometBft(Box<LedgerAppError>),
     /// The chain has reached an upgrade to a newer release.
     #[error(
         "upgrade needed from height {height}: the network requires release {} or newer, this node is \
@@ -54,15 +64,23 @@ pub enum Halt {
     },
 }
 
+impl From<LedgerAppError> for Halt {
+    fn from(error: LedgerAppError) -> Self {
+        Self::CometBft(Box::new(error))
+    }
+}
+
 impl Halt {
     /// Returns the exit code for this error.
     pub fn exit_code(&self) -> Exit {
         match self {
             // The service manager restarts the node, which then stands by.
             Self::Driver(halt) if halt.is_taken_over() => Exit::Runtime,
+            Self::App(AppError::Client(_)) | Self::Panic { .. } => Exit::Runtime,
             Self::Stopped(_)
             | Self::Prune(_)
             | Self::Read(_)
+            | Self::CommitterStopped
             | Self::Validate(_)
             | Self::Driver(_)
             | Self::Build(BuildError::OwnBlockRejected(CheckError::State(_)))
@@ -71,9 +89,12 @@ impl Halt {
                 ..
             }) => Exit::Io,
             // A restart would fail in the same way.
-            Self::Commit(_) | Self::Build(_) | Self::Finalize(_) => Exit::Invariant,
+            Self::Commit(_)
+            | Self::Build(_)
+            | Self::Finalize(_)
+            | Self::App(_)
+            | Self::CometBft(_) => Exit::Invariant,
             Self::Upgrade { .. } => Exit::Config,
-            Self::Panic { .. } => Exit::Runtime,
         }
     }
 }

@@ -37,10 +37,13 @@
 //! A node that is behind gets final blocks from `BlockServer` of a peer, and continues
 //! with step 4: see [`pyralog_sync`].
 //!
+//! Under `CometBFT`, `AbciThread` takes the place of all three threads.
+//!
 //! Votes go on while blocks are executed, and the next block is executed while the
 //! last one is written. Readers see a block only once it is durable, and read from
 //! the store, so they never wait for execution.
 
+mod abci_thread;
 mod block_server;
 mod channels;
 mod clock;
@@ -60,6 +63,7 @@ mod verifier;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_abci::ExternalApp;
 use pyralog_consensus::Engine;
 use pyralog_disk::Disk;
 use pyralog_driver::{ConsensusLogs, Driver, Executor, Now, Settings, Signer};
@@ -71,8 +75,10 @@ use pyralog_replica::{OpenError, Replica};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 
+pub(crate) use abci_thread::AbciThread;
 pub(crate) use channels::Channels;
 pub(crate) use clock::Clock;
+pub(crate) use committer::Committer;
 pub use consensus_data::ConsensusDataError;
 pub(crate) use consensus_data::{ConsensusData, open_consensus_data, retire_guard};
 pub(crate) use engine::{AnyEngine, block_interval};
@@ -84,7 +90,6 @@ use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
 use crate::threads::{NamedThread, spawn};
 use block_server::BlockServer;
-use committer::Committer;
 use driver_thread::{DriverInputs, DriverThread};
 use execution::Execution;
 use proposal_delay::ProposalDelay;
@@ -106,6 +111,8 @@ const _: () = assert!(COMMIT_QUEUE_CAPACITY + 2 <= pyralog_chain::NOT_DURABLE_CO
 pub(crate) struct ChainComponents<E, S, D, N> {
     pub(crate) settings: Settings,
     pub(crate) replica: Replica,
+    /// ABCI application beside the ledger; `None` if the network has none.
+    pub(crate) app: Option<ExternalApp>,
     pub(crate) engine: E,
     pub(crate) signer: Option<S>,
     pub(crate) logs: ConsensusLogs<D>,
@@ -174,10 +181,11 @@ where
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
             keep_blocks: self.keep_blocks,
-            events: events_in.clone(),
         };
+        let durable_events = events_in.clone();
         let execution = Execution {
             executor,
+            app: self.app,
             proposer: self.proposer,
             skipped_upgrade: self.skipped_upgrade,
             pool: self.pool.clone(),
@@ -211,7 +219,7 @@ where
             spawn("execution", move |runtime| {
                 runtime.block_on(execution.run(work))
             }),
-            spawn("committer", move |_| committer.run(blocks)),
+            spawn("committer", move |_| committer.run(blocks, &durable_events)),
         ])
     }
 }

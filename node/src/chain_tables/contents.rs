@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::ControlFlow;
 
+use pyralog_api::failure_code;
 use pyralog_api::{PeerView, ValidatorView, attributes_json};
 use pyralog_chain::ValidatorSets;
 use pyralog_primitives::block::Block;
@@ -20,7 +21,7 @@ use serde_json::Value;
 
 use super::definitions::ChainTable;
 use super::{Sources, membership, to_bigint};
-use crate::rpc::{failure_code, validator_views};
+use crate::rpc::validator_views;
 
 /// Number of anchors that are read at once.
 const ANCHORS_PER_READ: usize = 1_000;

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use pyralog_chain::mempool::{BlockSpace, PoolTransaction, Rejection, Source, Status};
+use pyralog_chain::mempool::{
+    BlockSpace, EvictionReason, PoolTransaction, Rejection, Source, Status,
+};
 use pyralog_driver::FoundTransaction;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, Amount, ByteCount, Nonce, SignedTransactionId, TransactionId};
@@ -49,6 +51,8 @@ pub(super) enum ChainRequest {
     Update(MempoolUpdate),
     /// None of the candidates could be included.
     NoneFits,
+    /// The ABCI application has rejected these transactions, with these codes.
+    Evict(Vec<(TransactionId, EvictionReason)>),
 }
 
 /// Result of submitting one transaction.
@@ -245,6 +249,16 @@ impl PoolHandle {
     /// another block until new transactions arrive.
     pub(crate) async fn report_none_fits(&self) {
         let _ = self.chain_requests.send(ChainRequest::NoneFits).await;
+    }
+
+    /// Evicts transactions that the ABCI application has rejected.
+    pub(crate) async fn evict(&self, rejected: Vec<(TransactionId, EvictionReason)>) {
+        if !rejected.is_empty() {
+            let _ = self
+                .chain_requests
+                .send(ChainRequest::Evict(rejected))
+                .await;
+        }
     }
 
     /// Reports whether a block could include a pending transaction.

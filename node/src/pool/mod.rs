@@ -34,6 +34,9 @@ pub(crate) const SUBMITTED_BYTES_MAX: ByteCount = ByteCount::new(4 * 1024 * 1024
 /// Bit that marks the sources of peers; sources of clients are counted from 0.
 const PEER_BIT: u64 = 1 << 63;
 
+/// Source of the transactions that `CometBFT` passes on. They count as those of a peer.
+pub(crate) const COMETBFT_SOURCE: Source = Source::new(PEER_BIT);
+
 /// Returns the transaction source for a peer.
 pub(crate) fn source_of(peer: PeerId) -> Source {
     let key = peer.get();

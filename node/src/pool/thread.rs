@@ -327,6 +327,13 @@ impl PoolThread {
                 let _ = reply.send(self.find_all(&transactions));
             }
             ChainRequest::Update(block) => self.update(&block)?,
+            ChainRequest::Evict(rejected) => {
+                for (id, reason) in rejected {
+                    let evicted = self.pool.evict(Clock::now(), &id, reason);
+                    self.count_departures(evicted.as_slice());
+                }
+                self.update_pending();
+            }
             ChainRequest::NoneFits => {
                 self.none_fits = true;
                 self.update_pending();

@@ -13,6 +13,7 @@ use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
 use super::admin::AdminToken;
+use super::app_query::AppQueries;
 use super::query::QueryService;
 use super::subscriptions::SubscriptionBudget;
 use crate::chain::{ChainHead, Feed};
@@ -38,6 +39,10 @@ pub(crate) struct RpcContext {
     pub(crate) peers: Option<SwarmHandle>,
     /// SQL database; `None` if it is disabled.
     pub(crate) queries: Option<QueryService>,
+    /// ABCI application; `None` if the network has none.
+    pub(crate) app: Option<AppQueries>,
+    /// Set if `CometBFT` drives the ledger. Then certificates have no signatures.
+    pub(crate) is_under_cometbft: bool,
     /// Authorizes administrative methods.
     pub(crate) admin_token: AdminToken,
     /// Set if blocks are indexed by their events.

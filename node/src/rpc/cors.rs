@@ -58,7 +58,7 @@ impl CorsPolicy {
         let headers = response.headers_mut();
         headers.insert(
             ACCESS_CONTROL_ALLOW_METHODS,
-            HeaderValue::from_static("POST"),
+            HeaderValue::from_static("GET, POST"),
         );
         headers.insert(
             ACCESS_CONTROL_ALLOW_HEADERS,

@@ -7,13 +7,14 @@ use jsonrpsee::core::SubscriptionResult;
 use jsonrpsee::types::ErrorObjectOwned;
 use jsonrpsee::{Extensions, PendingSubscriptionSink};
 use pyralog_api::{
-    AccountView, BlockView, Cursor, EntriesView, EventFilter, GenesisView, Hex, NodeStatus,
-    PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError, ShieldedActionsView,
-    SimulationResult, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
-    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
+    AbciQueryResult, AccountView, BlockView, Cursor, EntriesView, EventFilter, GenesisView, Hex,
+    NodeStatus, PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError,
+    ShieldedActionsView, SimulationResult, StateView, StatementsView, Subject, SubmitOutcome,
+    SubmitResponse, TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
-use pyralog_primitives::action::{Key, Name};
+use pyralog_primitives::action::{Key, Name, Value as ActionValue};
 use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::light_block::CompactLightBlock;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
@@ -21,12 +22,13 @@ use pyralog_primitives::{
     Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
 };
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::context::RpcContext;
 use super::errors::stopping_error;
 use super::query::Query;
-use super::{peers, puzzles, query, reads, submit, subscriptions, wait};
+use super::subscriptions::Topic;
+use super::{app_query, graphql, peers, puzzles, query, reads, submit, subscriptions, wait};
 
 type RpcResult<T> = Result<T, ErrorObjectOwned>;
 
@@ -141,6 +143,43 @@ impl PyralogServer for RpcHandler {
             .await
     }
 
+    async fn light_proof(&self, subject: Subject) -> RpcResult<Hex<ChainProof>> {
+        self.read_blocking(move |context| reads::light_proof(context, &subject).map(Hex))
+            .await
+    }
+
+    async fn light_block(
+        &self,
+        height: Option<Height>,
+        base: Option<Height>,
+    ) -> RpcResult<Hex<CompactLightBlock>> {
+        self.read_blocking(move |context| reads::light_block(context, height, base).map(Hex))
+            .await
+    }
+
+    async fn abci_query(
+        &self,
+        path: String,
+        data: Option<ActionValue>,
+    ) -> RpcResult<AbciQueryResult> {
+        Ok(app_query::query(&self.0, path, data.unwrap_or_default().into_vec()).await?)
+    }
+
+    async fn graphql(
+        &self,
+        caller: &Extensions,
+        query: String,
+        variables: Option<Map<String, Value>>,
+        operation_name: Option<String>,
+    ) -> RpcResult<Box<RawValue>> {
+        let request = graphql::Request {
+            query,
+            variables,
+            operation_name,
+        };
+        Ok(graphql::execute(&self.0, caller, request).await)
+    }
+
     async fn validators(&self) -> RpcResult<ValidatorsView> {
         Ok(reads::validators(&self.0)?)
     }
@@ -215,7 +254,7 @@ impl PyralogServer for RpcHandler {
         after: Option<Cursor>,
     ) -> SubscriptionResult {
         let filter = filter.unwrap_or_default();
-        subscriptions::serve_events(Arc::clone(&self.0), caller, pending, filter, after).await
+        subscriptions::serve(&self.0, caller, pending, Topic::Events(filter, after)).await
     }
 
     async fn subscribe_blocks(
@@ -224,6 +263,6 @@ impl PyralogServer for RpcHandler {
         caller: &Extensions,
         after: Option<Height>,
     ) -> SubscriptionResult {
-        subscriptions::serve_blocks(Arc::clone(&self.0), caller, pending, after).await
+        subscriptions::serve(&self.0, caller, pending, Topic::Blocks(after)).await
     }
 }

@@ -11,7 +11,7 @@ use jsonrpsee::types::error::{
     INVALID_PARAMS_CODE, OVERSIZED_RESPONSE_CODE, TOO_MANY_SUBSCRIPTIONS_CODE,
 };
 use jsonrpsee::types::{ErrorObjectOwned, Id, Request};
-use jsonrpsee::{BatchResponseBuilder, MethodResponse};
+use jsonrpsee::{BatchResponseBuilder, Extensions, MethodResponse};
 use pyralog_api::{RpcError, RpcErrorKind};
 use pyralog_chain::mempool::Source;
 use pyralog_primitives::text::{excerpt, nearest_word};
@@ -84,13 +84,26 @@ impl MiddlewareState {
 
     fn admit(&self, method: &str, caller: Option<&Caller>) -> Result<&'static str, RpcError> {
         let method = self.find_method(method)?;
+        self.spend(caller, price_of(method))?;
+        Ok(method)
+    }
+
+    /// Charges a client for a part of a request, as if it had called the method.
+    pub(super) fn charge(&self, extensions: &Extensions, method: &str) -> Result<(), RpcError> {
+        if let Some(meter) = extensions.get::<Arc<Meter>>() {
+            meter.charge_request(method)?;
+        }
+        self.spend(extensions.get(), price_of(method))
+    }
+
+    fn spend(&self, caller: Option<&Caller>, price: u32) -> Result<(), RpcError> {
         let Some(caller) = caller else {
-            return Ok(method);
+            return Ok(());
         };
         let spent = self
             .rate_limiter
-            .spend(caller.address, price_of(method), self.clock.tick());
-        spent.map(|()| method).map_err(|wait| {
+            .spend(caller.address, price, self.clock.tick());
+        spent.map_err(|wait| {
             self.metrics.rpc.count_shed("rate");
             let message = format!(
                 "rate limit of your address exceeded; try again in {wait} ms. pyralog_limits lists \

@@ -1,4 +1,5 @@
-//! JSON-RPC server: methods, limits for clients, administration.
+//! JSON-RPC server: methods, limits for clients, administration. REST and GraphQL requests become JSON-RPC
+//! requests ([`gateway`]), so the same limits apply to them.
 //!
 //! Invariants:
 //! - reads use the store and published data, and never wait for execution or a commit;
@@ -15,9 +16,12 @@
 
 mod addresses;
 mod admin;
+mod app_query;
 mod context;
 mod cors;
 mod errors;
+mod gateway;
+mod graphql;
 mod methods;
 mod middleware;
 mod peers;
@@ -32,6 +36,7 @@ mod unsent;
 mod wait;
 
 pub(crate) use admin::AdminToken;
+pub(crate) use app_query::AppQueries;
 pub(crate) use context::RpcContext;
 pub(crate) use peers::peer_view;
 pub(crate) use puzzles::PuzzleGate;
@@ -39,7 +44,6 @@ pub(crate) use query::QueryService;
 pub(crate) use reads::validator_views;
 pub(crate) use server::{Server, serve};
 pub(crate) use subscriptions::SubscriptionBudget;
-pub(crate) use wait::failure_code;
 
 #[cfg(test)]
 mod tests;

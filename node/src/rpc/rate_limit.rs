@@ -18,7 +18,7 @@ use super::addresses::client_prefix;
 const DEFAULT_PRICE: u32 = 1;
 
 /// Cost of other requests, relative to the cheapest read.
-pub(crate) const PRICES: [(&str, u32); 14] = [
+pub(crate) const PRICES: [(&str, u32); 19] = [
     ("pyralog_submitTransaction", 2),
     ("pyralog_submitTransactions", 64),
     ("pyralog_simulateTransaction", 5),
@@ -27,12 +27,17 @@ pub(crate) const PRICES: [(&str, u32); 14] = [
     ("pyralog_receipts", 20),
     ("pyralog_entries", 20),
     ("pyralog_prove", 10),
+    ("pyralog_lightProof", 10),
+    ("pyralog_lightBlock", 40),
+    ("pyralog_abciQuery", 50),
+    ("pyralog_graphql", 20),
     ("pyralog_statements", 5),
     ("pyralog_shieldedActions", 20),
     ("pyralog_executeSql", 50),
     ("pyralog_subscribeEvents", 20),
     ("pyralog_subscribeBlocks", 20),
-    ("rpc.discover", 20),
+    ("rpc.openapi", 50),
+    ("rpc.discover", 50),
 ];
 
 /// Maximum number of addresses with a bucket that is not full. Beyond it, the limiter

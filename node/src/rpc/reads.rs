@@ -3,7 +3,7 @@
 use pyralog_api::{
     AccountView, BlockView, EntriesView, EntryView, Limits, NodeStatus, ReceiptView, RpcError,
     RpcErrorKind, ShieldedActionsView, SimulationResult, StateView, StatementView, StatementsView,
-    Subject, ValidatorView, ValidatorsView, state_json,
+    Subject, ValidatorView, ValidatorsView, decode_state_value, failure_code,
 };
 use pyralog_chain::Simulator;
 use pyralog_chain::membership::ValidatorState;
@@ -12,15 +12,15 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::light_block::{CompactLightBlock, LightBlock};
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafIndex, TransactionId};
-use pyralog_replica::ViewReader;
+use pyralog_replica::{Prover, ViewReader};
 use pyralog_store::ViewError;
-use serde_json::{Value, json};
 
 use super::context::RpcContext;
 use super::errors::{
@@ -30,7 +30,7 @@ use super::errors::{
 use super::query::{QUERY_COUNT_MAX, QUERY_TIMEOUT};
 use super::rate_limit::PRICES;
 use super::submit::SUBMIT_COUNT_MAX;
-use super::wait::{WAIT_MAX, failure_code};
+use super::wait::WAIT_MAX;
 
 /// Maximum number of entries per response.
 const ENTRIES_COUNT_MAX: u32 = 100;
@@ -47,7 +47,11 @@ pub(super) async fn node_status(context: &RpcContext) -> NodeStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         chain_id: context.genesis.chain_id().to_string(),
         genesis: context.genesis.hash(),
-        consensus: context.genesis.consensus().kind().to_string(),
+        consensus: if context.is_under_cometbft {
+            "cometbft".to_owned()
+        } else {
+            context.genesis.consensus().kind().to_string()
+        },
         height: head.height,
         block: head.block,
         time: head.time,
@@ -128,23 +132,15 @@ pub(super) fn state(
     let height = height.unwrap_or(head);
     let value = view.get_at(&key, height);
     let value = value.map_err(|error| history_error(&error, head))?;
-    let decoded = value.as_ref().and_then(|value| decode_value(&key, value));
+    let decoded = value
+        .as_ref()
+        .and_then(|value| decode_state_value(&key, value));
     Ok(StateView {
         key,
         value,
         decoded,
         height,
     })
-}
-
-/// Returns a value as JSON, if the type of the key defines its format, or if it is text.
-fn decode_value(key: &StateKey, value: &[u8]) -> Option<Value> {
-    match key {
-        StateKey::Entry { .. } | StateKey::JournalEntry { .. } => {
-            std::str::from_utf8(value).ok().map(|text| json!(text))
-        }
-        _ => state_json(key, value),
-    }
 }
 
 pub(super) fn entries(
@@ -243,8 +239,71 @@ pub(super) fn simulate(
     })
 }
 
+fn require_certificates(context: &RpcContext) -> Result<(), RpcError> {
+    if context.is_under_cometbft {
+        let message = "CometBFT decides the blocks of this network, so they have no certificates and no proofs";
+        return Err(RpcError::new(
+            RpcErrorKind::NotFound,
+            "no_certificates",
+            message,
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn light_block(
+    context: &RpcContext,
+    height: Option<Height>,
+    base: Option<Height>,
+) -> Result<CompactLightBlock, RpcError> {
+    require_certificates(context)?;
+    let head = context.head();
+    let height = height.unwrap_or(head.height);
+    if let Some(above) = [Some(height), base]
+        .into_iter()
+        .flatten()
+        .find(|height| *height > head.height)
+    {
+        return Err(missing_block_error(
+            above,
+            head.height,
+            context.store.oldest(),
+        ));
+    }
+    let BlockView {
+        block, certificate, ..
+    } = block(context, Some(height))?;
+    let state = ViewReader(view(context)?);
+    let set_after = |height: Height| {
+        let set = head
+            .rules
+            .validators
+            .at(&state, head.height, Height::new(height.get() + 1));
+        set.map_err(|error| internal_error("reading a validator set", &error))
+    };
+    let light_block = LightBlock {
+        header: block.header,
+        certificate,
+        validators: set_after(Height::new(height.get() - 1))?,
+        next_validators: set_after(height)?,
+    };
+    Ok(light_block.compact(base.map(set_after).transpose()?.as_ref()))
+}
+
 pub(super) fn prove(context: &RpcContext, subject: &Subject) -> Result<ChainProof, RpcError> {
-    let prover = context.prover();
+    prove_with(context, &context.prover(), subject)
+}
+
+pub(super) fn light_proof(context: &RpcContext, subject: &Subject) -> Result<ChainProof, RpcError> {
+    prove_with(context, &context.prover().without_validator_sets(), subject)
+}
+
+fn prove_with(
+    context: &RpcContext,
+    prover: &Prover,
+    subject: &Subject,
+) -> Result<ChainProof, RpcError> {
+    require_certificates(context)?;
     let proof = match subject {
         Subject::State { key } => prover.prove_state(key),
         Subject::Transaction { transaction } => prover.prove_transaction(*transaction),

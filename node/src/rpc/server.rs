@@ -26,7 +26,7 @@ use jsonrpsee::server::{
 };
 use jsonrpsee::types::{ErrorObjectOwned, Id};
 use jsonrpsee::{MethodResponse, RpcModule};
-use pyralog_api::{PyralogServer, RpcError, RpcErrorKind, openrpc_document};
+use pyralog_api::{PyralogServer, RpcError, RpcErrorKind, openapi_document, openrpc_document};
 use pyralog_chain::mempool::Source;
 use pyralog_primitives::ByteCount;
 use pyralog_telemetry::metrics::GaugeGuard;
@@ -41,6 +41,8 @@ use self::stream::{Stream, WRITE_INTERVAL, WriteLimits};
 use super::addresses::AddressBudgets;
 use super::context::RpcContext;
 use super::cors::{CorsDecision, CorsPolicy, add_cors_headers};
+use super::gateway::{self, Translation};
+use super::graphql;
 use super::methods::RpcHandler;
 use super::middleware::{Caller, HttpShare, MiddlewareState, RpcMiddleware};
 use super::puzzles::{Meter, Metered, PuzzleGate};
@@ -100,7 +102,7 @@ pub(super) struct ConnectionPermit {
 /// Body of an HTTP response, with its share of the memory budget.
 struct Body {
     bytes: Bytes,
-    _share: Arc<MemoryShare>,
+    _share: Option<Arc<MemoryShare>>,
 }
 
 impl AsRef<[u8]> for Body {
@@ -182,11 +184,18 @@ pub(super) fn rpc_module(context: &Arc<RpcContext>) -> RpcModule<()> {
     module
         .merge(RpcHandler(Arc::clone(context)).into_rpc())
         .expect(names_differ);
-    module
-        .register_method("rpc.discover", |_, (), _| {
-            openrpc_document(env!("CARGO_PKG_VERSION"))
-        })
-        .expect(names_differ);
+    let version = env!("CARGO_PKG_VERSION");
+    for (name, document) in [
+        ("rpc.discover", openrpc_document(version)),
+        ("rpc.openapi", openapi_document(version)),
+    ] {
+        let document = serde_json::value::to_raw_value(&document).expect("it is JSON");
+        module
+            .register_method(name, move |_, (), _| {
+                Ok::<_, ErrorObjectOwned>(document.clone())
+            })
+            .expect(names_differ);
+    }
     module
 }
 
@@ -339,19 +348,12 @@ async fn serve_connection(
 async fn read_request(
     request: hyper::Request<Incoming>,
     bytes_max: ByteCount,
-) -> Result<HttpRequest, Box<HttpResponse>> {
-    // Only WebSocket upgrades; any other upgrade is processed as a normal request.
-    if is_upgrade_request(&request) {
-        return Ok(request.map(HttpBody::new));
-    }
+) -> Result<hyper::Request<Bytes>, Box<HttpResponse>> {
     let (parts, body) = request.into_parts();
     let limit = usize::try_from(bytes_max.get()).unwrap_or(usize::MAX);
     let read = Limited::new(body, limit).collect();
     match tokio::time::timeout(BODY_TIMEOUT, read).await {
-        Ok(Ok(body)) => {
-            let body = HttpBody::new(Full::new(body.to_bytes()));
-            Ok(HttpRequest::from_parts(parts, body))
-        }
+        Ok(Ok(body)) => Ok(hyper::Request::from_parts(parts, body.to_bytes())),
         Ok(Err(error)) if error.is::<LengthLimitError>() => {
             let limit = u32::try_from(limit).unwrap_or(u32::MAX);
             Err(Box::new(response::too_large(limit)))
@@ -366,32 +368,91 @@ async fn handle_request(
     connection: Connection,
     shared: Arc<ServerState>,
 ) -> Result<HttpResponse, Infallible> {
+    let origin = match shared.origins.decide(request.method(), request.headers()) {
+        CorsDecision::Respond(response) => return Ok(response),
+        CorsDecision::Serve(origin) => origin,
+    };
+    let mut response = respond(request, connection, &shared).await;
+    if let Some(origin) = origin {
+        add_cors_headers(origin, response.headers_mut());
+    }
+    Ok(response)
+}
+
+async fn respond(
+    mut request: hyper::Request<Incoming>,
+    connection: Connection,
+    shared: &ServerState,
+) -> HttpResponse {
     let Connection {
         caller,
         permit,
         flow,
         meter,
     } = connection;
-    let origin = match shared.origins.decide(request.method(), request.headers()) {
-        CorsDecision::Respond(response) => return Ok(response),
-        CorsDecision::Serve(origin) => origin,
-    };
-    let flow = is_upgrade_request(&request).then_some(flow);
-    let mut request = match read_request(request, shared.context.settings.body_bytes_max).await {
-        Ok(request) => request,
-        Err(response) => return Ok(*response),
-    };
     let is_admin = shared.context.admin_token.authorizes(request.headers());
     let extensions = request.extensions_mut();
     extensions.insert(Caller { is_admin, ..caller });
+    extensions.insert(Arc::clone(&shared.middleware));
     // A WebSocket outlives its HTTP connection and keeps its permit.
     extensions.insert(permit);
     if let Some(meter) = meter {
         extensions.insert(meter);
     }
-    if let Some(flow) = &flow {
-        extensions.insert(InFlight::Upgrade(Arc::clone(flow)));
+    // Only WebSocket upgrades; any other upgrade is processed as a normal request.
+    if is_upgrade_request(&request) {
+        request
+            .extensions_mut()
+            .insert(InFlight::Upgrade(Arc::clone(&flow)));
+        return call_service(request.map(HttpBody::new), Some(flow), shared).await;
     }
+    let mut request = match read_request(request, shared.context.settings.body_bytes_max).await {
+        Ok(request) => request,
+        Err(response) => return *response,
+    };
+    let is_translated = match gateway::translate(&mut request) {
+        Translation::JsonRpc => false,
+        Translation::Translated => true,
+        Translation::EventStream(stream) => {
+            return graphql::event_stream(&shared.context, request.extensions(), stream);
+        }
+        Translation::Invalid(response) => return response,
+    };
+    let mut response = call_service(
+        request.map(|body| HttpBody::new(Full::new(body))),
+        None,
+        shared,
+    )
+    .await;
+    let share = response
+        .extensions_mut()
+        .remove()
+        .map(|HttpShare(share)| share);
+    if share.is_none() && !is_translated {
+        return response;
+    }
+    let (mut parts, body) = response.into_parts();
+    let Ok(body) = body.collect().await else {
+        return response::internal_error();
+    };
+    let mut bytes = body.to_bytes();
+    if is_translated {
+        bytes = gateway::unwrap_response(&mut parts, bytes);
+    }
+    // The share and the bytes are dropped once the socket has taken them.
+    let body = Full::new(Bytes::from_owner(Body {
+        bytes,
+        _share: share,
+    }));
+    HttpResponse::from_parts(parts, HttpBody::new(body))
+}
+
+/// Processes a JSON-RPC request, or opens a WebSocket with this flow control.
+async fn call_service(
+    request: HttpRequest,
+    flow: Option<Arc<FlowControl>>,
+    shared: &ServerState,
+) -> HttpResponse {
     let rules = Arc::clone(&shared.middleware);
     let gate = RpcServiceBuilder::new().layer_fn(move |service: RpcService| {
         if let Some(flow) = &flow {
@@ -407,33 +468,8 @@ async fn handle_request(
         .set_rpc_middleware(gate)
         .to_service_builder()
         .build(shared.methods.clone(), shared.stop.clone());
-    let mut response = match service.call(request).await {
-        Ok(response) => response,
-        Err(error) => {
-            tracing::debug!(%error, "RPC request failed");
-            response::internal_error()
-        }
-    };
-    if let Some(HttpShare(share)) = response.extensions_mut().remove() {
-        response = attach_share(response, share).await;
-    }
-    if let Some(origin) = origin {
-        add_cors_headers(origin, response.headers_mut());
-    }
-    Ok(response)
-}
-
-/// Attaches the memory share of a response to its body: both are dropped once the socket
-/// has taken the bytes.
-async fn attach_share(response: HttpResponse, share: Arc<MemoryShare>) -> HttpResponse {
-    let (parts, body) = response.into_parts();
-    let Ok(body) = body.collect().await else {
-        return response::internal_error();
-    };
-    let body = Body {
-        bytes: body.to_bytes(),
-        _share: share,
-    };
-    let body = Full::new(Bytes::from_owner(body));
-    HttpResponse::from_parts(parts, HttpBody::new(body))
+    service.call(request).await.unwrap_or_else(|error| {
+        tracing::debug!(%error, "RPC request failed");
+        response::internal_error()
+    })
 }

@@ -17,7 +17,8 @@ use pyralog_primitives::{BlockCount, Height};
 use pyralog_store::{ReadError, SearchTerm, TransactionLocation};
 use pyralog_telemetry::metrics::GaugeGuard;
 use serde::Serialize;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use serde_json::value::RawValue;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::addresses::AddressBudgets;
 use super::context::RpcContext;
@@ -101,100 +102,128 @@ enum SubscriptionEnd {
 /// An accepted subscription.
 struct Subscriber {
     context: Arc<RpcContext>,
-    sink: SubscriptionSink,
+    sink: Sink,
     heads: watch::Receiver<Arc<ChainHead>>,
     address: IpAddr,
     meter: Option<Arc<Meter>>,
     _permit: SubscriptionPermit,
 }
 
-async fn accept(
-    context: &Arc<RpcContext>,
-    caller: &Extensions,
-    pending: PendingSubscriptionSink,
-) -> Option<Subscriber> {
-    let address = client_address(caller.get());
-    let Some(permit) = SubscriptionPermit::try_acquire(context, address) else {
+/// Receiver of the items of a subscription.
+enum Sink {
+    Rpc(SubscriptionSink),
+    /// Queue of a GraphQL subscription.
+    Queue(mpsc::Sender<Box<RawValue>>),
+}
+
+impl Sink {
+    async fn closed(&self) {
+        match self {
+            Self::Rpc(sink) => sink.closed().await,
+            Self::Queue(queue) => queue.closed().await,
+        }
+    }
+}
+
+/// Subject of a subscription, with the position after which it starts; without one, at the next block.
+pub(super) enum Topic {
+    Events(EventFilter, Option<Cursor>),
+    Blocks(Option<Height>),
+}
+
+fn admit(context: &RpcContext, caller: &Extensions) -> Result<SubscriptionPermit, RpcError> {
+    SubscriptionPermit::try_acquire(context, client_address(caller.get())).ok_or_else(|| {
         let max = context.settings.subscription_total_max;
         context.metrics.rpc.count_shed("subscriptions");
         let message = format!(
             "subscription limit reached: this node allows {max} (rpc.subscription_total_max), a \
              quarter of them per address; end some, or try again later"
         );
-        let failure = RpcError::transient(
+        RpcError::transient(
             RpcErrorKind::LimitExceeded,
             "too_many_subscriptions",
             message,
-        );
-        pending.reject(failure).await;
-        return None;
-    };
-    // Subscribe before reading the head, so that no head is missed.
-    let heads = context.feed.subscribe();
-    let sink = pending.accept().await.ok()?;
-    Some(Subscriber {
-        context: Arc::clone(context),
-        sink,
-        meter: caller.get().cloned(),
-        heads,
-        address,
-        _permit: permit,
+        )
     })
 }
 
-/// Sends events until the subscriber disconnects or the node stops.
-pub(super) async fn serve_events(
-    context: Arc<RpcContext>,
+/// Serves a JSON-RPC subscription until the subscriber disconnects or the node stops.
+pub(super) async fn serve(
+    context: &Arc<RpcContext>,
     caller: &Extensions,
     pending: PendingSubscriptionSink,
-    filter: EventFilter,
-    after: Option<Cursor>,
+    topic: Topic,
 ) -> SubscriptionResult {
-    let Some(mut subscriber) = accept(&context, caller, pending).await else {
-        return Ok(());
-    };
-    let after = after.unwrap_or_else(|| Cursor::end_of(context.head().height));
-    let end = subscriber.send_events(&filter, after).await;
-    subscriber
-        .finish(end, |reason| EventItem::Ended { reason })
-        .await
+    // Before the client learns that it has subscribed, so that it misses no later block.
+    let head = context.head().height;
+    match admit(context, caller) {
+        Ok(permit) => {
+            if let Ok(sink) = pending.accept().await {
+                Subscriber::new(context, caller, Sink::Rpc(sink), permit)
+                    .run(topic, head)
+                    .await;
+            }
+        }
+        Err(failure) => pending.reject(failure).await,
+    }
+    Ok(())
 }
 
-/// Sends blocks until the subscriber disconnects or the node stops.
-pub(super) async fn serve_blocks(
-    context: Arc<RpcContext>,
+/// Starts a subscription whose items go to a queue, as JSON. It ends when the receiver is dropped.
+pub(super) fn subscribe(
+    context: &Arc<RpcContext>,
     caller: &Extensions,
-    pending: PendingSubscriptionSink,
-    after: Option<Height>,
-) -> SubscriptionResult {
-    let Some(mut subscriber) = accept(&context, caller, pending).await else {
-        return Ok(());
-    };
-    let after = after.unwrap_or_else(|| context.head().height);
-    let end = subscriber.send_blocks(after).await;
-    subscriber
-        .finish(end, |reason| BlockItem::Ended { reason })
-        .await
+    topic: Topic,
+) -> Result<mpsc::Receiver<Box<RawValue>>, RpcError> {
+    let (queue, items) = mpsc::channel(1);
+    let subscriber = Subscriber::new(context, caller, Sink::Queue(queue), admit(context, caller)?);
+    tokio::spawn(subscriber.run(topic, context.head().height));
+    Ok(items)
 }
 
 impl Subscriber {
-    async fn finish<T: Serialize>(
-        self,
-        end: SubscriptionEnd,
-        item: impl FnOnce(String) -> T,
-    ) -> SubscriptionResult {
-        if let SubscriptionEnd::Closed(reason) = end {
-            // Fails only if the subscriber has disconnected meanwhile.
-            let _ = self.send(&item(reason.to_owned())).await;
+    fn new(
+        context: &Arc<RpcContext>,
+        caller: &Extensions,
+        sink: Sink,
+        permit: SubscriptionPermit,
+    ) -> Self {
+        Self {
+            context: Arc::clone(context),
+            sink,
+            heads: context.feed.subscribe(),
+            address: client_address(caller.get()),
+            meter: caller.get().cloned(),
+            _permit: permit,
         }
-        Ok(())
+    }
+
+    async fn run(mut self, topic: Topic, head: Height) {
+        let Err(end) = match &topic {
+            Topic::Events(filter, after) => {
+                self.read_events(filter, after.unwrap_or(Cursor::end_of(head)))
+                    .await
+            }
+            Topic::Blocks(after) => self.read_blocks(after.unwrap_or(head)).await,
+        };
+        if let SubscriptionEnd::Closed(reason) = end {
+            let reason = reason.to_owned();
+            // Fails only if the subscriber has disconnected meanwhile.
+            let _ = match topic {
+                Topic::Events(..) => self.send(&EventItem::Ended { reason }).await,
+                Topic::Blocks(_) => self.send(&BlockItem::Ended { reason }).await,
+            };
+        }
     }
 
     async fn send(&self, item: &impl Serialize) -> Result<(), SubscriptionEnd> {
         let message = serde_json::value::to_raw_value(item);
         let message = message.expect("items have text keys only");
-        let sent = self.sink.send_timeout(message, SEND_TIMEOUT).await;
-        sent.map_err(|_| SubscriptionEnd::Disconnected)
+        let is_sent = match &self.sink {
+            Sink::Rpc(sink) => sink.send_timeout(message, SEND_TIMEOUT).await.is_ok(),
+            Sink::Queue(queue) => queue.send_timeout(message, SEND_TIMEOUT).await.is_ok(),
+        };
+        is_sent.then_some(()).ok_or(SubscriptionEnd::Disconnected)
     }
 
     /// Waits for a head above `read`.
@@ -235,13 +264,6 @@ impl Subscriber {
     fn oldest_if_pruned(&self, next: Height) -> Option<Height> {
         let oldest = self.context.store.oldest().max(Height::FIRST);
         (next < oldest).then_some(oldest)
-    }
-
-    async fn send_events(&mut self, filter: &EventFilter, after: Cursor) -> SubscriptionEnd {
-        match self.read_events(filter, after).await {
-            Ok(never) => match never {},
-            Err(end) => end,
-        }
     }
 
     async fn read_events(
@@ -347,13 +369,6 @@ impl Subscriber {
         }
         happened.retain(|item| item.cursor > after);
         Ok(Some(happened))
-    }
-
-    async fn send_blocks(&mut self, after: Height) -> SubscriptionEnd {
-        match self.read_blocks(after).await {
-            Ok(never) => match never {},
-            Err(end) => end,
-        }
     }
 
     async fn read_blocks(

@@ -69,6 +69,8 @@ fn test_context() -> TestContext {
         syncing: Arc::default(),
         peers: None,
         queries: None,
+        app: None,
+        is_under_cometbft: false,
         admin_token: AdminToken::create(directory.path().join("admin-token")).unwrap(),
         index_events: true,
         subscriptions: SubscriptionBudget::new(&settings),

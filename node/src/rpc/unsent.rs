@@ -28,12 +28,15 @@ use super::addresses::AddressBudgets;
 
 /// Methods whose responses may be as long as `rpc.response_bytes_max`. Others may
 /// exceed [`COUNTED_BYTES_MIN`] too, and are counted once they are built.
-const LONG_RESPONSES: [&str; 7] = [
+const LONG_RESPONSES: [&str; 10] = [
     "pyralog_block",
     "pyralog_receipts",
     "pyralog_entries",
     "pyralog_shieldedActions",
     "pyralog_prove",
+    "pyralog_lightProof",
+    "pyralog_abciQuery",
+    "pyralog_graphql",
     "pyralog_genesis",
     "pyralog_executeSql",
 ];

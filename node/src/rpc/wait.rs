@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_api::{PendingStatus, RpcError, TransactionStatus, WaitFor};
-use pyralog_chain::ActionError;
+use pyralog_api::{PendingStatus, RpcError, TransactionStatus, WaitFor, failure_code};
 use pyralog_chain::mempool::{Standing, Status};
-use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::{DurationMs, TransactionId};
 use tokio::time::{Instant, timeout_at};
 
@@ -23,17 +21,6 @@ const FIRST_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum interval between checks. Too high: a client learns late that its transaction
 /// has expired.
 const INTERVAL_MAX: Duration = Duration::from_secs(4);
-
-/// Returns the failure code of a transaction, if it failed.
-pub(crate) fn failure_code(receipt: &Receipt) -> Option<String> {
-    match receipt.outcome {
-        Outcome::Applied { .. } => None,
-        Outcome::Failed { code, .. } => Some(match ActionError::from_code(code) {
-            Some(error) => error.reason().to_owned(),
-            None => format!("code_{code}"),
-        }),
-    }
-}
 
 /// Returns the current status.
 pub(super) async fn status(

@@ -126,6 +126,7 @@ impl TestNetwork {
             })
         };
         let parts = ChainComponents {
+            app: None,
             settings: Settings {
                 genesis: genesis.hash(),
                 drift_max: genesis.parameters().time_drift_max,

@@ -185,6 +185,7 @@ impl FullNode {
         ));
         let channels = Channels::open(|channel| swarm.channel(channel));
         let parts = ChainComponents {
+            app: None,
             settings: Settings {
                 genesis: genesis.hash(),
                 drift_max: genesis.parameters().time_drift_max,

@@ -1,0 +1,81 @@
+//! ABCI server: reads the requests of all connections into one queue.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+
+use crate::codec::{encode_response, read_message};
+use crate::proto::{Request, ResponseEcho, ResponseException, ResponseFlush, request, response};
+use crate::text_fields;
+
+/// Maximum number of connections. `CometBFT` opens four; those of a killed process close at once.
+const CONNECTION_COUNT_MAX: usize = 16;
+/// Pause after a failed accept, which usually means too many open files.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Request that waits for its response. Dropping it closes its connection, which stops `CometBFT`.
+#[derive(Debug)]
+pub struct PendingRequest {
+    /// The request; never `Echo` or `Flush`.
+    pub request: request::Value,
+    /// Receiver of the response.
+    pub reply: oneshot::Sender<response::Value>,
+}
+
+/// Serves connections until the receiver of the requests is dropped.
+pub async fn serve(listener: TcpListener, requests: mpsc::Sender<PendingRequest>) {
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            () = requests.closed() => return,
+            Some(ended) = connections.join_next() => {
+                if let Ok(Err(error)) = ended {
+                    tracing::warn!(%error, "ABCI connection failed");
+                }
+            }
+            accepted = listener.accept(), if connections.len() < CONNECTION_COUNT_MAX => match accepted {
+                Ok((stream, _)) => {
+                    connections.spawn(serve_connection(stream, requests.clone()));
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept an ABCI connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            },
+        }
+    }
+}
+
+/// Responds to the requests of a connection, in order.
+async fn serve_connection(
+    stream: TcpStream,
+    requests: mpsc::Sender<PendingRequest>,
+) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let mut stream = BufReader::new(stream);
+    while let Some(Request { value }) = read_message(&mut stream, text_fields::REQUEST).await? {
+        let response = match value {
+            Some(request::Value::Echo(echo)) => response::Value::Echo(ResponseEcho {
+                message: echo.message,
+            }),
+            Some(request::Value::Flush(_)) => response::Value::Flush(ResponseFlush {}),
+            Some(request) => {
+                let (reply, response) = oneshot::channel();
+                // If the queue is closed, the sender of the reply is dropped too.
+                let _ = requests.send(PendingRequest { request, reply }).await;
+                let Ok(response) = response.await else { break };
+                response
+            }
+            None => response::Value::Exception(ResponseException {
+                error: "unknown request; use CometBFT 0.38 or 1 with the mempool type \"flood\""
+                    .to_owned(),
+            }),
+        };
+        stream.write_all(&encode_response(response)).await?;
+    }
+    Ok(())
+}

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use jsonrpsee::http_client::HeaderValue;
 use pyralog_config::home_directory;
+use pyralog_primitives::GenesisHash;
 
 use crate::args::{AdminTokenSource, Global};
 use crate::endpoint::{self, Endpoint};
@@ -41,6 +42,11 @@ impl Context<'_> {
 
     pub(crate) fn keyring(&self) -> Result<Keyring, CliError> {
         Ok(Keyring::new(&self.home()?))
+    }
+
+    /// Returns the directory of the light client of a network.
+    pub(crate) fn light_dir(&self, genesis: GenesisHash) -> Result<PathBuf, CliError> {
+        Ok(self.home()?.join("light").join(genesis.to_string()))
     }
 
     pub(crate) fn guards(&self) -> Result<Guards, CliError> {

@@ -18,6 +18,7 @@ use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
 use crate::commands::auction::AuctionError;
 use crate::commands::evidence::EvidenceFileError;
+use crate::commands::light_client::LightClientError;
 use crate::commands::monitor::MonitorError;
 use crate::commands::range::RangeError;
 use crate::commands::rollup::RollupError;
@@ -282,6 +283,10 @@ pub(crate) enum CliError {
     Auction(#[from] AuctionError),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(transparent)]
+    LightClient(#[from] LightClientError),
+    #[error("the ABCI application has returned the error code {code}: {message}")]
+    AbciQuery { code: u32, message: String },
     #[error(transparent)]
     Range(#[from] RangeError),
     #[error(

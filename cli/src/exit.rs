@@ -3,9 +3,11 @@
 use pyralog_console::{CommandError, Exit};
 use pyralog_guard::ImportError;
 use pyralog_keys::KeystoreError;
+use pyralog_light::{LightError, ProviderError};
 use pyralog_mirror::MirrorError;
 use pyralog_session::AcceptClockError;
 
+use crate::commands::light_client::LightClientError;
 use crate::endpoint::UrlSource;
 use crate::error::CliError;
 
@@ -44,6 +46,9 @@ impl CommandError for CliError {
             | Self::Authority { .. }
             | Self::NotMonitored(_)
             | Self::WitnessUnreachable { .. }
+            | Self::LightClient(LightClientError::Light(LightError::Provider(
+                ProviderError::Unreachable(_),
+            )))
             | Self::ConnectionLost { .. }
             | Self::Mirror(MirrorError::Connection { .. }) => Exit::Unavailable,
             Self::Node(problem)
@@ -93,6 +98,8 @@ impl CommandError for CliError {
             | Self::Rollup(_)
             | Self::Auction(_)
             | Self::Storage(_)
+            | Self::LightClient(_)
+            | Self::AbciQuery { .. }
             | Self::Range(_)
             | Self::NoStatement(_)
             | Self::Timelock(_)

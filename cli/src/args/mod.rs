@@ -9,6 +9,7 @@ mod evidence;
 mod genesis;
 mod gov;
 mod keys;
+mod light;
 mod mirror;
 mod peers;
 mod proofs;
@@ -48,6 +49,7 @@ pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,
     ProvePossession, ShowKey, SignText, VerifyText,
 };
+pub(crate) use light::{ServeLight, SyncOptions, TrustLevel, TrustOptions};
 pub(crate) use mirror::MirrorTables;
 pub(crate) use peers::{AddPeer, AdminTokenSource, BanPeer, PeersCommand, UnbanPeer};
 pub(crate) use proofs::{
@@ -209,7 +211,7 @@ Examples:
     /// Change a row on the disk, to try the audit
     #[command(subcommand)]
     Demo(DemoCommand),
-    /// Verify proofs offline
+    /// Verify proofs offline, or run a light client
     #[command(subcommand)]
     Light(LightCommand),
     /// Register and manage a validator

@@ -9,7 +9,7 @@ use pyralog_primitives::action::Name;
 use pyralog_primitives::{Hash, LeafIndex, TransactionId};
 use pyralog_witness::{LogKey, WitnessKey};
 
-use super::ProvingKeySource;
+use super::{ProvingKeySource, SendOptions, ServeLight, SyncOptions, TrustOptions};
 use crate::account_ref::AccountRef;
 use crate::describe::EntryKey;
 use crate::timeout::Timeout;
@@ -248,6 +248,46 @@ pub(crate) struct ProveRange {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LightCommand {
+    /// Verify the latest header of a node, and remember it
+    #[command(after_help = "\
+The light client starts from its last verified header, or else from the genesis
+document. If that is older than the trusting period, it needs a checkpoint.
+
+Examples:
+  pyralog light sync --genesis net.toml --node https://rpc.example.com \\
+    --witness https://rpc.example.org
+  pyralog light sync --genesis net.toml --checkpoint 81234:5f0c…9a")]
+    Sync(SyncOptions),
+    /// Run a local proxy that verifies all that it returns
+    #[command(after_help = "\
+The proxy refuses the methods whose results cannot be proved. With --database,
+the tables of that database are in the schema `verified`, where a query can look
+up rows by their primary key.
+
+Examples:
+  pyralog light serve --genesis net.toml --node https://rpc.example.com
+  pyralog query account alice --node http://127.0.0.1:26680")]
+    Serve(Box<ServeLight>),
+    /// Print the trust anchor that the client libraries start from
+    #[command(after_help = "\
+Without --checkpoint, the command needs no node.
+
+Examples:
+  pyralog light trust-anchor --genesis net.toml > anchor.json")]
+    TrustAnchor(TrustOptions),
+    /// Report the evidence of an attack that the light client has detected
+    #[command(after_help = "\
+The command sends the evidence that the chain of the node accepts. Run it for
+both nodes of the conflict: only the real chain matters.
+
+Examples:
+  pyralog light report attack.json --node https://rpc.example.org --from alice")]
+    Report {
+        /// File that the light client has written
+        file: PathBuf,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
     /// Verify a proof file and print what it proves
     #[command(after_help = "\
 The command sends no requests to any node. Get the genesis document from a

@@ -1,5 +1,7 @@
 //! `pyralog query …`
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{Height, LeafIndex, TransactionId};
@@ -79,6 +81,24 @@ Examples:
     VerifiedLog {
         /// Name of the log
         log: Name,
+    },
+    /// Query the ABCI application of the network
+    #[command(after_help = "\
+Examples:
+  pyralog query abci color
+  pyralog query abci --path /store/bank/key --file key.bin --raw")]
+    Abci {
+        /// Data of the query
+        data: Option<String>,
+        /// Read the data from FILE, - for standard input
+        #[arg(long, value_name = "FILE", conflicts_with = "data")]
+        file: Option<PathBuf>,
+        /// Path of the query, as the application defines it
+        #[arg(long, default_value = "", hide_default_value = true)]
+        path: String,
+        /// Print the bytes of the value unchanged
+        #[arg(long)]
+        raw: bool,
     },
 }
 

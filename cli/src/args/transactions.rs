@@ -81,6 +81,22 @@ Examples:
   pyralog tx notarize --file contract.pdf --from alice --wait --provable
   pyralog tx notarize $(b3sum --no-names contract.pdf) --from alice"))]
     Notarize(Notarize),
+    /// Send a transaction to the ABCI application of the network
+    #[command(after_help = sends!("\
+The sender pays the fee for ordering it, also if the application fails it.
+
+Examples:
+  pyralog tx abci color=blue --from alice --wait
+  pyralog tx abci --file signed-tx.bin --from alice --wait"))]
+    Abci {
+        /// Transaction of the application, - for standard input [default: standard input]
+        transaction: Option<String>,
+        /// Read the transaction from FILE, - for standard input
+        #[arg(long, value_name = "FILE", conflicts_with = "transaction")]
+        file: Option<PathBuf>,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
     /// Have the chain verify a proof, and record its claim
     #[command(after_help = sends!("\
 `pyralog query statements` lists the statements. The claim is recorded under the

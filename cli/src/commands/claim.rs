@@ -235,6 +235,7 @@ fn subject_text(key: &StateKey) -> String {
             format!("challenge of {auditor} for journal '{journal}'")
         }
         StateKey::VerifiedLog { log } => format!("verified log '{log}'"),
+        StateKey::AppHash => "app hash of the ABCI application".to_owned(),
     }
 }
 

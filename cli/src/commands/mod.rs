@@ -17,6 +17,7 @@ mod json_file;
 mod key_view;
 mod keys;
 mod light;
+pub(crate) mod light_client;
 mod membership_state;
 mod mirror;
 pub(crate) mod monitor;
@@ -74,6 +75,14 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Prove(args) => rows::prove(args, context)?,
         Command::Mirror(args) => mirror::run(args, context)?,
         Command::Light(LightCommand::Verify(args)) => light::verify(args, console)?,
+        Command::Light(LightCommand::Sync(args)) => light_client::sync(args, context)?,
+        Command::Light(LightCommand::Serve(args)) => light_client::serve(args, context)?,
+        Command::Light(LightCommand::TrustAnchor(args)) => {
+            light_client::print_trust_anchor(args, context)?;
+        }
+        Command::Light(LightCommand::Report { file, sending }) => {
+            light_client::report(file, sending, context)?;
+        }
         Command::Light(LightCommand::TreeHeads(args)) => return tree_heads::compare(args, console),
         Command::Validator(verb) => validator::run(verb, context)?,
         Command::Stake(verb) => stake::run(verb, context)?,

@@ -169,7 +169,11 @@ pub(super) fn fetch(
 
 /// Reports whether a proof is about the requested subject. It does not verify the proof:
 /// the user of the file does that, with a trusted genesis document.
-fn is_about(proof: &ChainProof, subject: &Subject, node: &NodeClient) -> Result<bool, NodeError> {
+pub(super) fn is_about(
+    proof: &ChainProof,
+    subject: &Subject,
+    node: &NodeClient,
+) -> Result<bool, NodeError> {
     let is_key = |proof: &StateProof, key: &StateKey| *proof.key == *key.encode();
     Ok(match (&proof.claim, subject) {
         (Claim::State { proof }, Subject::State { key }) => is_key(proof, key),

@@ -5,12 +5,13 @@ use pyralog_api::{
 };
 use pyralog_chain::verified_log::VerifiedLog;
 use pyralog_genesis::format_time;
-use pyralog_primitives::action::{Name, Writers};
+use pyralog_primitives::action::{Name, VALUE_BYTES_MAX, Writers};
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::codec::{Bytes, Canonical};
 use pyralog_primitives::state::{
     AccountState, JournalState, MissedBlocksState, NotarizationState, StateKey,
 };
+use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{Address, Amount, Height};
@@ -24,6 +25,7 @@ use crate::context::Context;
 use crate::describe::{key_text, receipt_rows, sanitize, value_preview, value_text};
 use crate::error::CliError;
 use crate::node::NodeClient;
+use crate::payload::PayloadSource;
 use pyralog_console::format_table;
 use pyralog_console::{Row, format_rows};
 
@@ -41,7 +43,42 @@ pub(super) fn run(verb: &QueryCommand, context: &Context<'_>) -> Result<(), CliE
         QueryCommand::Validators => query_validators(context),
         QueryCommand::VerifiedLog { log } => query_verified_log(log, context),
         QueryCommand::Statements => query_statements(context),
+        QueryCommand::Abci {
+            data,
+            file,
+            path,
+            raw,
+        } => {
+            let source = PayloadSource::new(data.as_deref().or(Some("")), file.as_deref());
+            query_abci(path, source, *raw, context)
+        }
     }
+}
+
+fn query_abci(
+    path: &str,
+    data: PayloadSource<'_>,
+    is_raw: bool,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
+    let data = Bytes::new(data.read(context.console, VALUE_BYTES_MAX)?.to_vec())
+        .expect("the read is bounded");
+    let result = context
+        .node()?
+        .request(|client| client.abci_query(path.to_owned(), Some(data)))?;
+    if result.code != 0 {
+        return Err(CliError::AbciQuery {
+            code: result.code,
+            message: sanitize(&result.log),
+        });
+    }
+    let value = decode_hex(&result.value).unwrap_or_default();
+    if is_raw {
+        return Ok(context.console.print_raw(&value)?);
+    }
+    Ok(context
+        .console
+        .print(&format!("{}\n", value_text(&value)), &result)?)
 }
 
 fn query_statements(context: &Context<'_>) -> Result<(), CliError> {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::{decode_hex, encode_hex};
-use pyralog_primitives::{Address, GenesisHash, Height, LeafIndex, TimestampMs};
+use pyralog_primitives::{Address, GenesisHash, Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, ProvedRow, ProvedValue, ProvedVersion, RowProof};
 use pyralog_sql::cell_text;
 use serde::Serialize;
@@ -67,7 +67,42 @@ async fn request_proof(args: &ProveRow, context: &Context<'_>) -> Result<(u64, V
         None => password::get_for_server(context.console, args.password_file.as_ref(), &url.user),
     };
     let mut client = Client::connect(&url, &password).await?;
-    let arguments = [&args.table].into_iter().chain(&args.key);
+    let request = RowRequest {
+        table: &args.table,
+        key: &args.key,
+        columns: &args.columns,
+        version: args.version,
+        history: args.history,
+        current: args.current,
+    };
+    let on_wait = || {
+        context.console.progress(format_args!(
+            "waiting until the chain has committed to the row"
+        ));
+    };
+    let proof = query_proof(&mut client, &request, on_wait).await;
+    context.console.clear_progress();
+    client.close().await;
+    proof
+}
+
+/// Row to prove, with the options of `pyralog prove`.
+pub(super) struct RowRequest<'a> {
+    pub(super) table: &'a String,
+    pub(super) key: &'a [String],
+    pub(super) columns: &'a [String],
+    pub(super) version: Option<LeafCount>,
+    pub(super) history: bool,
+    pub(super) current: bool,
+}
+
+/// Returns the number of a row's record and its proof. Calls `on_wait` if the record must be anchored first.
+pub(super) async fn query_proof(
+    client: &mut Client,
+    args: &RowRequest<'_>,
+    on_wait: impl FnOnce(),
+) -> Result<(u64, Vec<u8>), CliError> {
+    let arguments = [args.table].into_iter().chain(args.key);
     let arguments: Vec<String> = arguments.map(|text| literal(text)).collect();
     let until = args
         .version
@@ -94,17 +129,12 @@ async fn request_proof(args: &ProveRow, context: &Context<'_>) -> Result<(u64, V
     );
     let proof = match client.query(&prove).await {
         Err(CliError::Statement { code, .. }) if code == NOT_ANCHORED => {
-            context.console.progress(format_args!(
-                "waiting until the chain has committed to the row"
-            ));
-            let anchored = client.query("SELECT anchor()").await;
-            context.console.clear_progress();
-            anchored?;
+            on_wait();
+            client.query("SELECT anchor()").await?;
             client.query(&prove).await?
         }
         proof => proof?,
     };
-    client.close().await;
     let proof = single(proof).and_then(|hex| decode_hex(hex.strip_prefix("\\x")?).ok());
     Ok((record, proof.ok_or(CliError::ProofMismatch)?))
 }

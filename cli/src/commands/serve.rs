@@ -203,7 +203,7 @@ fn log_to_stderr() {
         .init();
 }
 
-fn print_ready(listener: &TcpListener, console: &Console) -> Result<(), CliError> {
+pub(super) fn print_ready(listener: &TcpListener, console: &Console) -> Result<(), CliError> {
     let address = listener.local_addr().map_err(CliError::Runtime)?;
     let (ip, port) = (address.ip(), address.port());
     let host = if ip.is_unspecified() {

@@ -2,13 +2,14 @@
 
 use std::cell::OnceCell;
 
-use pyralog_api::{PyralogClient, SubmitResponse, TransactionStatus};
+use pyralog_api::{NodeStatus, PyralogClient, SubmitResponse, TransactionStatus};
 use pyralog_primitives::action::{Action, VALUE_BYTES_MAX, Value, Writers};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{
-    Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
+    Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, PublicKey, SecretKey,
+    TransactionId,
 };
 use serde::Serialize;
 
@@ -79,6 +80,15 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
                 entry: read_payload(args.source(), &args.sending, context)?,
             };
             send(action, None, &args.sending, context)
+        }
+        TxCommand::Abci {
+            transaction,
+            file,
+            sending,
+        } => {
+            let source = PayloadSource::new(transaction.as_deref(), file.as_deref());
+            let transaction = read_payload(source, sending, context)?;
+            send(Action::Abci { transaction }, None, sending, context)
         }
         TxCommand::Notarize(args) => {
             args.document.check_stdin(args.sending.password_file())?;
@@ -202,6 +212,48 @@ pub(super) fn send(
     send_all(vec![action], to, None, sending, context)
 }
 
+/// Reports whether an action would succeed in the next block.
+pub(super) fn is_applicable(
+    action: &Action,
+    status: &NodeStatus,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<bool, CliError> {
+    let signer = Signer::find(&sending.from, || context.keyring())?;
+    match request(signer.public_key(), vec![action.clone()], sending)
+        .prepare(&context.node()?, status)
+    {
+        Ok(_) => Ok(true),
+        Err(CliError::Send(error)) if matches!(*error, SendError::WouldFail { .. }) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Sends each action in a transaction of its own, so that one failure does not undo the others.
+pub(super) fn send_each(
+    actions: Vec<Action>,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
+    let signer = Signer::find(&sending.from, || context.keyring())?;
+    let key = signer.unlock(sending.password_file(), context.console)?;
+    actions
+        .into_iter()
+        .try_for_each(|action| send_all(vec![action], None, Some(key.clone()), sending, context))
+}
+
+fn request(sender: PublicKey, actions: Vec<Action>, sending: &SendOptions) -> TransactionRequest {
+    TransactionRequest {
+        sender,
+        actions: List::new(actions).expect("commands send few actions"),
+        tip: sending.tip,
+        effort: sending.work_effort,
+        fee_max: sending.fee_max,
+        nonce: sending.nonce,
+        valid_for: sending.valid_for,
+    }
+}
+
 /// Sends a transaction with a few actions. `unlocked` is the sender's key, if the user has already entered
 /// its password.
 pub(super) fn send_all(
@@ -214,15 +266,7 @@ pub(super) fn send_all(
     let signer = Signer::find(&sending.from, || context.keyring())?;
     let sender = TransactionSender {
         node: &context.node()?,
-        request: TransactionRequest {
-            sender: signer.public_key(),
-            actions: List::new(actions).expect("commands send few actions"),
-            tip: sending.tip,
-            effort: sending.work_effort,
-            fee_max: sending.fee_max,
-            nonce: sending.nonce,
-            valid_for: sending.valid_for,
-        },
+        request: request(signer.public_key(), actions, sending),
         accounts: [Some(&sending.from), to].into_iter().flatten().collect(),
         signer,
         secret_key: unlocked.map_or_else(OnceCell::new, OnceCell::from),

@@ -68,7 +68,7 @@ fn remedy(reason: &str) -> Option<&'static str> {
         | "redelegation_pending"
         | "no_stake" => "`pyralog stake show ACCOUNT` lists its stake",
         "unsupported_action" => {
-            "staking needs the kind `stake`; a consortium admits members by `pyralog gov propose`"
+            "staking needs the kind `stake`; a consortium admits members by `pyralog gov propose`; `tx abci` needs nodes with `consensus.app`"
         }
         "remainder_too_small" => "pass --all",
         "redelegation_to_source" => "choose another destination",
@@ -127,6 +127,10 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "empty_journal" => "`pyralog storage commit` commits to a file",
         "no_challenge" | "invalid_opening" => "`pyralog storage show` shows the challenge",
         "log_head_mismatch" => "`pyralog query verified-log NAME` shows the head",
+        "header_not_canonical" => {
+            "the evidence is meant for the other chain; report it to the other node"
+        }
+        "application_error" => "the log of the node has the message of the application",
         "note_spent" | "wrong_statement" | "unknown_root" => "run the command again",
         _ => return None,
     })

@@ -13,7 +13,10 @@ use pyralog_work::{Progress, Search, StepCount};
 
 use super::SendError;
 use crate::error::CliError;
-use crate::node::NodeClient;
+use crate::node::{NodeClient, NodeError};
+
+/// Maximum number of times that a simulation is repeated because the nonce of the account has advanced.
+const SIMULATION_RETRIES_MAX: usize = 3;
 
 /// Parameters of a transaction to create.
 pub(crate) struct TransactionRequest {
@@ -73,8 +76,19 @@ impl TransactionRequest {
         check_balance(&account, moved, body.fee_max, now)?;
         // A simulation accepts only the account's current nonce. Pending transactions
         // before this one change neither its fee nor its size.
-        let trial = Hex(body.clone());
-        let simulated = node.request(|client| client.simulate_transaction(trial));
+        let simulate = |body: &TransactionBody| {
+            node.request(|client| client.simulate_transaction(Hex(body.clone())))
+        };
+        let mut simulated = simulate(&body);
+        for _ in 0..SIMULATION_RETRIES_MAX {
+            if !matches!(&simulated, Err(NodeError::Rpc(error)) if error.reason == "nonce_too_low")
+            {
+                break;
+            }
+            // A block has included one of those meanwhile.
+            body.nonce = node.request(|client| client.account(sender))?.nonce;
+            simulated = simulate(&body);
+        }
         let simulated = simulated.map_err(SendError::from_simulation)?;
         if let Outcome::Failed { action, code } = simulated.receipt.outcome {
             let word = simulated.failure.clone();

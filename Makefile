@@ -80,6 +80,7 @@ test: bootstrap lint ## run lints and all tests, as in CI
 	@$(CARGO) test --locked --workspace
 	@scripts/sqllogictest.sh "$(SUITES)" datafusion
 	@PYRALOG_SQLLOGICTEST="$(SUITES)" $(CARGO) test --locked --workspace --test writes -- --ignored datafusion_suite
+	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" unit network
 	$(call say,Everything passed)
 
 .PHONY: sqllogictest
@@ -121,6 +122,18 @@ cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under fault
 	@for run in $$(seq $(CLUSTER_RUNS)); do \
 		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
 	done
+
+.PHONY: abci
+abci: bootstrap ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)
+	$(call say,Building the node and the command line)
+	@$(CARGO) build --locked -p pyralog-node -p pyralog
+	@scripts/abci.sh "$(CARGO_TARGET_DIR)/debug"
+
+.PHONY: sdk
+sdk: bootstrap ## test the client libraries and their examples, also in Chromium
+	$(call say,Building the programs)
+	@$(CARGO) test --locked --workspace --test program --test cli --test zk --test guides --no-run
+	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" all
 
 .PHONY: lint
 lint: bootstrap ## check formatting, clippy and rustdoc
@@ -164,3 +177,9 @@ package: bootstrap ## build the release programs, and package them for Linux, De
 .PHONY: fuzz
 fuzz: bootstrap ## fuzz every decoder for FUZZ_SECONDS each (60)
 	@fuzz/run.sh $(FUZZ_SECONDS)
+
+.PHONY: fuzz-api
+fuzz-api: bootstrap ## fuzz REST and GraphQL with Schemathesis, five minutes each
+	$(call say,Building the node and the command line)
+	@$(CARGO) build --locked -p pyralog-node -p pyralog
+	@scripts/fuzz-api.sh "$(CARGO_TARGET_DIR)/debug" 300

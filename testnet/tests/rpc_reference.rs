@@ -47,7 +47,7 @@ const SECTIONS: [(&str, &str); 7] = [
     ("pyralog_executeSql", "SQL database"),
     ("pyralog_genesis", "Network and limits"),
     ("pyralog_subscribeEvents", "Subscriptions"),
-    ("rpc.discover", "Discovery"),
+    ("rpc.openapi", "Discovery"),
 ];
 
 /// Fields whose values depend on time, randomness or the machine.
@@ -181,7 +181,7 @@ impl Reference {
             page.push_str(&description(method));
             let fields = field_table(name);
             if fields.is_empty() {
-                let result = method["result"]["schema"]["description"].as_str().unwrap();
+                let result = method["result"]["description"].as_str().unwrap();
                 writeln!(page, "\nResult: {result}").unwrap();
             }
             page.push_str(&self.example(name).await);
@@ -232,7 +232,11 @@ impl Reference {
             }
             "pyralog_entries" => json!({"namespace": "com.example", "limit": 10}),
             "pyralog_shieldedActions" => json!({"start": "0"}),
-            "pyralog_prove" => json!({"subject": {"receipt": {"transaction": payment}}}),
+            "pyralog_lightBlock" => json!({"height": height, "base": "0"}),
+            "pyralog_graphql" => json!({"query": "{ status { chainId } }"}),
+            "pyralog_prove" | "pyralog_lightProof" => {
+                json!({"subject": {"receipt": {"transaction": payment}}})
+            }
             "pyralog_banPeer" => {
                 json!({"peer": self.validator, "duration": "3600000", "reason": "spam"})
             }
@@ -264,8 +268,11 @@ impl Reference {
         let parameters = self.parameters(method, Height::FIRST);
         let shown = json!(parameters);
         let request = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{shown}}}"#);
-        // These need the response to an earlier request.
-        if method.starts_with("pyralog_unsubscribe") || method == "pyralog_submitWork" {
+        // These need the response to an earlier request or an application, or return a long document.
+        if method.starts_with("pyralog_unsubscribe")
+            || method.starts_with("rpc.")
+            || matches!(method, "pyralog_submitWork" | "pyralog_abciQuery")
+        {
             return String::new();
         }
         if method.starts_with("pyralog_subscribe") {
@@ -318,7 +325,7 @@ fn description(method: &Value) -> String {
         page.push_str("\n| Parameter | Value |\n|---|---|\n");
     }
     for parameter in parameters {
-        let (name, kind) = (&parameter["name"], &parameter["schema"]["description"]);
+        let (name, kind) = (&parameter["name"], &parameter["description"]);
         let (name, kind) = (text(name), text(kind));
         let is_required = parameter["required"] == true;
         let optional = if is_required { "" } else { "Optional. " };

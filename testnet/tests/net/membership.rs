@@ -42,15 +42,15 @@ downtime_missed_max = "80%"
 jail_duration = "1s"
 "#;
 
-fn consensus_key(validator: usize) -> SecretKey {
+pub(crate) fn consensus_key(validator: usize) -> SecretKey {
     SecretKey::from_seed(blake3::hash(format!("validator {validator}").as_bytes()).as_bytes())
 }
 
-fn address(validator: usize) -> Address {
+pub(crate) fn address(validator: usize) -> Address {
     consensus_key(validator).public_key().address()
 }
 
-fn genesis_document(engine: ConsensusKind) -> String {
+pub(crate) fn genesis_document(engine: ConsensusKind) -> String {
     let mut document = format!(
         "format = 1\nchain_id = \"{CHAIN}\"\ntime = \"2026-01-01T00:00:00Z\"\n\
          [consensus]\nkind = \"{engine}\"{SETTINGS}"
@@ -77,16 +77,16 @@ fn genesis_document(engine: ConsensusKind) -> String {
     document
 }
 
-struct Node {
+pub(crate) struct Node {
     /// Declared first, so that it is killed before its files are deleted.
-    process: NodeProcess,
+    pub(crate) process: NodeProcess,
     command: NodeCommand,
-    sandbox: Sandbox,
+    pub(crate) sandbox: Sandbox,
 }
 
 impl Node {
     /// Starts a node that dials these nodes.
-    async fn start(
+    pub(crate) async fn start(
         document: &str,
         validator: Option<usize>,
         others: &[Node],
@@ -133,7 +133,7 @@ impl Node {
         }
     }
 
-    fn try_cli(&self, line: &str) -> Output {
+    pub(crate) fn try_cli(&self, line: &str) -> Output {
         // A part after ` -c ` is one argument.
         let (words, statement) = line
             .split_once(" -c ")
@@ -149,7 +149,7 @@ impl Node {
     }
 
     /// Runs a command of `pyralog` that must succeed, and returns its output.
-    fn cli(&self, line: &str) -> String {
+    pub(crate) fn cli(&self, line: &str) -> String {
         let output = self.try_cli(line);
         assert!(
             output.status.success(),
@@ -160,7 +160,7 @@ impl Node {
     }
 
     /// Runs a command of `pyralog` that must fail with this text.
-    fn assert_fails(&self, line: &str, text: &str) {
+    pub(crate) fn assert_fails(&self, line: &str, text: &str) {
         let output = self.try_cli(line);
         let message = String::from_utf8_lossy(&output.stderr).replace('\n', " ");
         assert!(
@@ -170,7 +170,7 @@ impl Node {
     }
 
     /// Waits until the output of a command contains a text, apart from the amount of white space.
-    async fn wait_for(&self, line: &str, text: &str) {
+    pub(crate) async fn wait_for(&self, line: &str, text: &str) {
         eventually(&format!("{line}: {text}"), async || {
             tokio::time::sleep(Duration::from_millis(100)).await;
             let output = String::from_utf8(self.try_cli(line).stdout).unwrap();
@@ -184,12 +184,12 @@ impl Node {
         .await;
     }
 
-    async fn wait_for_status(&self, validator: usize, status: &str) {
+    pub(crate) async fn wait_for_status(&self, validator: usize, status: &str) {
         self.wait_for(&format!("validator status {}", address(validator)), status)
             .await;
     }
 
-    async fn height(&self) -> u64 {
+    pub(crate) async fn height(&self) -> u64 {
         self.process.status().await.height.get()
     }
 

@@ -48,8 +48,13 @@ pub(crate) async fn exchange(endpoint: &str, request: &[u8]) -> HttpResponse {
 
 /// Returns a POST request with an additional header line.
 pub(crate) fn post(line: &str, body: &str) -> Vec<u8> {
+    post_to("/", line, body)
+}
+
+/// Same as [`post`], with a path.
+pub(crate) fn post_to(path: &str, line: &str, body: &str) -> Vec<u8> {
     let length = body.len();
-    let head = "POST / HTTP/1.1\r\nHost: node\r\nConnection: close";
+    let head = format!("POST {path} HTTP/1.1\r\nHost: node\r\nConnection: close");
     let content = format!("Content-Type: application/json\r\nContent-Length: {length}");
     format!("{head}\r\n{content}\r\n{line}\r\n{body}").into_bytes()
 }

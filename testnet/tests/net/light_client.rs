@@ -1,0 +1,372 @@
+//! The light client of the command line, against a network with staking and against nodes that lie.
+
+use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex};
+
+use jsonrpsee::RpcModule;
+use jsonrpsee::core::client::ClientT;
+use jsonrpsee::http_client::HttpClient;
+use jsonrpsee::server::{Server, ServerHandle};
+use jsonrpsee::types::ErrorObjectOwned;
+use pyralog_api::{Hex, PyralogClient, RpcError, Subject, WaitFor};
+use pyralog_genesis::ConsensusKind;
+use pyralog_primitives::block::Header;
+use pyralog_primitives::certificate::{Certificate, Signers};
+use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::codec::List;
+use pyralog_primitives::light_block::{CompactLightBlock, LightBlock};
+use pyralog_primitives::merkle::MerkleRoot;
+use pyralog_primitives::state::StateKey;
+use pyralog_primitives::validators::ValidatorSet;
+use pyralog_primitives::vote::VoteKind;
+use pyralog_primitives::{Amount, DurationMs, Height, Nonce, Round, SignBytes, StateRoot};
+use pyralog_testnet::{Account, eventually, program_path, with_test_timeout};
+use serde_json::{Value, json};
+
+use crate::membership::{Node, address, consensus_key, genesis_document};
+
+/// The network unbonds in ten seconds, which a slow machine would exceed between two commands.
+const TRUST: &str = "--genesis net.toml --trusting-period 1h --max-age 1h";
+
+/// Changes the result of a method.
+type Lie = Box<dyn Fn(&str, &mut Value) + Send>;
+
+/// Server that forwards requests to a node, and changes the results.
+struct Liar {
+    url: String,
+    lie: Arc<Mutex<Lie>>,
+    _server: ServerHandle,
+}
+
+impl Liar {
+    async fn start(node: &Node) -> Self {
+        let lie: Arc<Mutex<Lie>> = Arc::new(Mutex::new(Box::new(|_, _| ())));
+        let mut module = RpcModule::new((node.process.client(), Arc::clone(&lie)));
+        for method in [
+            "pyralog_lightBlock",
+            "pyralog_lightProof",
+            "pyralog_block",
+            "pyralog_receipts",
+            "pyralog_submitTransaction",
+            "pyralog_waitTransaction",
+        ] {
+            let forward =
+                module.register_async_method(method, move |params, context, _| async move {
+                    let result = context
+                        .0
+                        .request(method, params.parse::<Vec<Value>>()?)
+                        .await;
+                    let mut result: Value =
+                        result.map_err(|error| RpcError::from_client_error(&error).unwrap())?;
+                    context.1.lock().unwrap()(method, &mut result);
+                    Ok::<_, ErrorObjectOwned>(result)
+                });
+            forward.unwrap();
+        }
+        let server = Server::builder().build("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", server.local_addr().unwrap());
+        Self {
+            url,
+            lie,
+            _server: server.start(module),
+        }
+    }
+
+    /// Changes all results of one method from now on.
+    fn tell(&self, method: &'static str, change: impl Fn(&mut Value) + Send + 'static) {
+        *self.lie.lock().unwrap() = Box::new(move |called, result| {
+            if called == method {
+                change(result);
+            }
+        });
+    }
+}
+
+/// Process of `pyralog light serve`.
+struct Proxy(Child);
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+async fn start_proxy(node: &Node, primary: &str) -> (Proxy, HttpClient) {
+    let log = node.sandbox.path("proxy.log");
+    let child = Command::new(program_path("pyralog"))
+        .current_dir(node.sandbox.path(""))
+        .env("PYRALOG_HOME", node.sandbox.home())
+        .args(format!("light serve {TRUST} --listen 127.0.0.1:0 --node {primary}").split(' '))
+        .stdout(Stdio::null())
+        .stderr(std::fs::File::create(&log).unwrap())
+        .spawn();
+    let proxy = Proxy(child.unwrap());
+    let url = eventually("the proxy listens", async || {
+        let text = std::fs::read_to_string(&log).unwrap();
+        Some(text.split_once("http://")?.1.split_once('\n')?.0.to_owned())
+    });
+    (
+        proxy,
+        HttpClient::builder()
+            .build(format!("http://{}", url.await))
+            .unwrap(),
+    )
+}
+
+async fn latest(node: &Node) -> LightBlock {
+    node.process
+        .client()
+        .light_block(None, None)
+        .await
+        .unwrap()
+        .0
+        .expand(None)
+        .unwrap()
+}
+
+fn forge(
+    header: Header,
+    round: Round,
+    validators: ValidatorSet,
+    next_validators: ValidatorSet,
+) -> LightBlock {
+    let (height, value) = (header.height, header.id());
+    let message = SignBytes::vote(
+        header.genesis,
+        VoteKind::Precommit,
+        height,
+        round,
+        Some(value),
+    );
+    let keys: Vec<_> = (0..4).map(consensus_key).collect();
+    let signatures = validators.iter().map(|member| {
+        keys.iter()
+            .find(|key| key.public_key() == member.key)
+            .unwrap()
+            .sign(&message)
+    });
+    let (signers, signatures) = (
+        Signers::of(&validators, |_| true),
+        List::new(signatures.collect()).unwrap(),
+    );
+    LightBlock {
+        header,
+        certificate: Certificate::Quorum {
+            height,
+            round,
+            value,
+            signers,
+            signatures,
+        },
+        validators,
+        next_validators,
+    }
+}
+
+/// Trusts the latest block, serves a forgery of a later one to the client, and reports the evidence.
+async fn attack(node: &Node, liar: &Liar, forgery: impl Fn(LightBlock) -> LightBlock) {
+    let trusted: Value =
+        serde_json::from_str(&node.cli(&format!("light sync {TRUST} --output json"))).unwrap();
+    let base: ValidatorSet =
+        serde_json::from_value(trusted["trusted"]["next_validators"].clone()).unwrap();
+    let height = node.height().await;
+    eventually("two more blocks", async || {
+        (node.height().await > height + 1).then_some(())
+    })
+    .await;
+    let forged: CompactLightBlock = forgery(latest(node).await).compact(Some(&base));
+    liar.tell("pyralog_lightBlock", move |result| {
+        *result = json!(Hex(forged.clone()));
+    });
+    let (primary, witness) = (&liar.url, node.process.endpoint());
+    node.assert_fails(
+        &format!("light sync {TRUST} --node {primary} --witness http://{witness}"),
+        "attack detected",
+    );
+    node.assert_fails(&format!("light sync {TRUST}"), "attack detected");
+    let file = node.sandbox.home().join(format!(
+        "light/{}/attack.json",
+        trusted["trusted"]["genesis"].as_str().unwrap()
+    ));
+    let report = format!("light report {} --from dev-5 --wait", file.display());
+    node.cli(&report);
+    node.assert_fails(&report, "accepts none of the evidence");
+    std::fs::remove_file(file).unwrap();
+}
+
+async fn check_proxy(node: &Node, liar: &Liar) {
+    let (_proxy, proxy) = start_proxy(node, &liar.url).await;
+    let (sender, to) = (Account::development(6), Account::development(7).address());
+    let stale = node
+        .process
+        .client()
+        .light_proof(Subject::State {
+            key: StateKey::Account { address: to },
+        })
+        .await
+        .unwrap();
+    let payment = sender.sign_payment(
+        &proxy.node_status().await.unwrap(),
+        Nonce::new(0),
+        to,
+        Amount::new(7),
+    );
+    let id = proxy
+        .submit_transaction(Hex(payment))
+        .await
+        .unwrap()
+        .transaction;
+    proxy
+        .wait_transaction(id, DurationMs::new(60_000), Some(WaitFor::Provable))
+        .await
+        .unwrap();
+    assert_eq!(proxy.account(to).await.unwrap().balance.get() % 10, 7);
+    let height = proxy.receipt(id).await.unwrap().height;
+    // Below the trusted height, so these need the journal of block ids.
+    proxy.block(Some(Height::FIRST)).await.unwrap();
+    assert_eq!(proxy.receipts(height).await.unwrap().len(), 1);
+    let reason = |error| RpcError::from_client_error(&error).unwrap().reason;
+    assert_eq!(reason(proxy.peers().await.unwrap_err()), "unverifiable");
+
+    let rejected = "verification_failed";
+    liar.tell("pyralog_lightProof", move |result| *result = json!(stale));
+    assert_eq!(
+        reason(proxy.account(to).await.unwrap_err()),
+        rejected,
+        "an older state"
+    );
+    assert_eq!(
+        reason(proxy.account(sender.address()).await.unwrap_err()),
+        rejected,
+        "another key"
+    );
+    assert_eq!(
+        reason(proxy.block(Some(Height::FIRST)).await.unwrap_err()),
+        rejected,
+        "another history"
+    );
+    liar.tell("pyralog_lightProof", |result| {
+        let Hex::<ChainProof>(mut proof) = serde_json::from_value(result.take()).unwrap();
+        proof.header.tx_root = MerkleRoot::ZERO;
+        *result = json!(Hex(proof));
+    });
+    assert_eq!(
+        reason(proxy.account(to).await.unwrap_err()),
+        rejected,
+        "another header"
+    );
+    liar.tell("pyralog_receipts", |result| *result = json!([]));
+    assert_eq!(
+        reason(proxy.receipts(height).await.unwrap_err()),
+        rejected,
+        "omitted receipts"
+    );
+    liar.tell("pyralog_block", |result| {
+        result["block"]["transactions"] = json!([]);
+    });
+    assert_eq!(
+        reason(proxy.block(Some(height)).await.unwrap_err()),
+        rejected,
+        "omitted transactions"
+    );
+    liar.tell("pyralog_block", |result| {
+        result["block"]["header"]["time"] = json!("1");
+    });
+    assert_eq!(
+        reason(proxy.block(Some(height)).await.unwrap_err()),
+        rejected,
+        "an old header changed"
+    );
+}
+
+async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
+    let (document, mut nodes) = (genesis_document(engine), Vec::new());
+    for validator in 0..4 {
+        nodes.push(Node::start(&document, Some(validator), &nodes, &[]).await);
+    }
+    let (node, liar) = (&nodes[0], Liar::start(&nodes[0]).await);
+    eventually("three blocks", async || {
+        (node.height().await > 2).then_some(())
+    })
+    .await;
+
+    // Genesis is older than the trusting period.
+    node.assert_fails(
+        &format!("light sync {TRUST}"),
+        "start from a recent checkpoint",
+    );
+    let header = latest(node).await.header;
+    node.assert_fails(
+        &format!(
+            "light sync {TRUST} --checkpoint {}:{}",
+            header.height, header.parent
+        ),
+        "the checkpoint is",
+    );
+    node.cli(&format!(
+        "light sync {TRUST} --checkpoint {}:{}",
+        header.height,
+        header.id()
+    ));
+
+    check_proxy(node, &liar).await;
+
+    // Half of the power signs a state root of its own, in a round without votes.
+    attack(node, &liar, |real| {
+        let attackers = real
+            .validators
+            .iter()
+            .filter(|member| [2, 3].map(address).contains(&member.key.address()));
+        let set = ValidatorSet::new(attackers.copied().collect()).unwrap();
+        let header = Header {
+            state_root: StateRoot::ZERO,
+            validators_root: set.root(),
+            next_validators_root: set.root(),
+            ..real.header
+        };
+        forge(header, Round::new(99), set.clone(), set)
+    })
+    .await;
+    for validator in [2, 3] {
+        node.wait_for_status(validator, "tombstoned").await;
+    }
+    eventually("the attackers leave", async || {
+        (latest(node).await.validators.count() == 2).then_some(())
+    })
+    .await;
+
+    // All remaining validators sign a second block in the same round.
+    attack(node, &liar, |real| {
+        let round = real.certificate.votes(&real.validators)[0].round;
+        forge(
+            Header {
+                tx_root: MerkleRoot::ZERO,
+                ..real.header
+            },
+            round,
+            real.validators,
+            real.next_validators,
+        )
+    })
+    .await;
+    for validator in 0..4 {
+        node.wait_for(
+            &format!("validator status {}", address(validator)),
+            "stake 0 tokens",
+        )
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn light_client_detects_attacks_under_tendermint() {
+    with_test_timeout(lies_are_caught_and_forgers_slashed(
+        ConsensusKind::Tendermint,
+    ))
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn light_client_detects_attacks_under_pbft() {
+    with_test_timeout(lies_are_caught_and_forgers_slashed(ConsensusKind::Pbft)).await;
+}

@@ -542,7 +542,9 @@ fn codes_and_reasons_match_specification() {
         include_str!("../../../docs/src/spec/rollup.md"),
         include_str!("../../../docs/src/spec/auction.md"),
         include_str!("../../../docs/src/spec/storage.md"),
-        include_str!("../../../docs/src/spec/append-batch.md")
+        include_str!("../../../docs/src/spec/append-batch.md"),
+        include_str!("../../../docs/src/spec/light-client.md"),
+        include_str!("../../../docs/src/spec/abci.md")
     );
     for error in ActionError::ALL {
         let row = format!("| {} | `{}` |", error.code(), error.reason());

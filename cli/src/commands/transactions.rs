@@ -212,19 +212,22 @@ pub(super) fn send(
     send_all(vec![action], to, None, sending, context)
 }
 
-/// Reports whether an action would succeed in the next block.
-pub(super) fn is_applicable(
+/// Returns the reason why an action would fail in the next block, if it would.
+pub(super) fn simulated_failure(
     action: &Action,
     status: &NodeStatus,
     sending: &SendOptions,
     context: &Context<'_>,
-) -> Result<bool, CliError> {
+) -> Result<Option<String>, CliError> {
     let signer = Signer::find(&sending.from, || context.keyring())?;
     match request(signer.public_key(), vec![action.clone()], sending)
         .prepare(&context.node()?, status)
     {
-        Ok(_) => Ok(true),
-        Err(CliError::Send(error)) if matches!(*error, SendError::WouldFail { .. }) => Ok(false),
+        Ok(_) => Ok(None),
+        Err(CliError::Send(error)) => match *error {
+            SendError::WouldFail { reason, .. } => Ok(Some(reason)),
+            _ => Err(CliError::Send(error)),
+        },
         Err(error) => Err(error),
     }
 }

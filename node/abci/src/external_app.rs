@@ -426,3 +426,34 @@ fn apply_updates(
     members.truncate(VALIDATOR_COUNT_MAX);
     ValidatorSet::new(members).map_err(|error| error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use pyralog_primitives::{PublicKey, SecretKey};
+    use tendermint_proto::v0_38::crypto::{self, public_key::Sum};
+
+    use super::*;
+
+    fn update(key: PublicKey, power: i64) -> proto::ValidatorUpdate {
+        let sum = Some(Sum::Ed25519(key.as_bytes().to_vec()));
+        proto::ValidatorUpdate {
+            pub_key: Some(crypto::PublicKey { sum }),
+            power,
+        }
+    }
+
+    #[test]
+    fn weak_keys_and_the_smallest_surplus_validators_are_left_out() {
+        let key = |power: i64| {
+            SecretKey::from_seed(blake3::hash(&power.to_be_bytes()).as_bytes()).public_key()
+        };
+        let mut updates: Vec<_> = (1..=300).map(|power| update(key(power), power)).collect();
+        updates.push(update(PublicKey::new([0; 32]), 1_000));
+        let set = apply_updates(Vec::new(), &updates).unwrap();
+        let powers = || set.iter().map(|member| member.power.get());
+        assert_eq!(
+            (set.count(), powers().min(), powers().max()),
+            (256, Some(45), Some(300))
+        );
+    }
+}

@@ -280,7 +280,14 @@ async fn check_proxy(node: &Node, liar: &Liar) {
 }
 
 async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
-    let (document, mut nodes) = (genesis_document(engine), Vec::new());
+    // On a slow machine, no evidence may expire, and no validator may be jailed for its late start.
+    let document = genesis_document(engine)
+        .replace(" = 150\n", " = 100000\n")
+        .replace(
+            "downtime_window_blocks = 50\n",
+            "downtime_window_blocks = 10000\n",
+        );
+    let mut nodes = Vec::new();
     for validator in 0..4 {
         nodes.push(Node::start(&document, Some(validator), &nodes, &[]).await);
     }
@@ -291,10 +298,7 @@ async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
     .await;
 
     // Genesis is older than the trusting period.
-    node.assert_fails(
-        &format!("light sync {TRUST}"),
-        "start from a recent checkpoint",
-    );
+    node.assert_fails(&format!("light sync {TRUST}"), "pass a recent --checkpoint");
     let header = latest(node).await.header;
     node.assert_fails(
         &format!(

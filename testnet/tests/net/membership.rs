@@ -153,7 +153,8 @@ impl Node {
         let output = self.try_cli(line);
         assert!(
             output.status.success(),
-            "{line}: {}",
+            "{line}: {}{}",
+            String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr)
         );
         String::from_utf8(output.stdout).unwrap()

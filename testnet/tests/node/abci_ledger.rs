@@ -12,9 +12,11 @@ use tendermint_proto::google::protobuf::Timestamp;
 use tendermint_proto::v0_38::abci::response_apply_snapshot_chunk::Result as ChunkResult;
 use tendermint_proto::v0_38::abci::response_offer_snapshot::Result as OfferResult;
 use tendermint_proto::v0_38::abci::{
-    RequestApplySnapshotChunk, RequestCheckTx, RequestFinalizeBlock, RequestInfo, RequestInitChain,
-    RequestLoadSnapshotChunk, RequestOfferSnapshot, Snapshot,
+    CommitInfo, RequestApplySnapshotChunk, RequestCheckTx, RequestFinalizeBlock, RequestInfo,
+    RequestInitChain, RequestLoadSnapshotChunk, RequestOfferSnapshot, Snapshot, Validator,
+    VoteInfo,
 };
+use tendermint_proto::v0_38::types::BlockIdFlag;
 
 /// Blocks of a development network, each with the state root after it.
 struct Recorded {
@@ -100,6 +102,16 @@ impl Recorded {
                 nanos: i32::try_from(time % 1_000 * 1_000_000).unwrap(),
             }),
             proposer_address: consensus_address(&self.validator).into(),
+            decided_last_commit: Some(CommitInfo {
+                round: 0,
+                votes: vec![VoteInfo {
+                    validator: Some(Validator {
+                        address: consensus_address(&self.validator).into(),
+                        power: 1_000,
+                    }),
+                    block_id_flag: BlockIdFlag::Commit.into(),
+                }],
+            }),
             ..Default::default()
         };
         let response = client.finalize_block(request).unwrap();

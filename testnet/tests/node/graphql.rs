@@ -23,8 +23,8 @@ async fn query(node: &NodeProcess, header: &str, text: &str) -> Value {
 }
 
 async fn reason(node: &NodeProcess, text: &str) -> Value {
-    let mut response = query(node, "", text).await;
-    response["errors"][0]["extensions"]["reason"].take()
+    let response = query(node, "", text).await;
+    response["errors"][0]["extensions"]["reason"].clone()
 }
 
 async fn pay(node: &NodeProcess, nonce: u64) -> TransactionId {

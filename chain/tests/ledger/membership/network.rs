@@ -223,7 +223,11 @@ impl Network {
         let chain: ChainState = self.read(&StateKey::Chain).unwrap();
         let pending = self.pending_counts.entry(sender).or_default();
         let compute = 2000 + 400_000 * actions.len() as u64;
-        let units = u128::from(compute) + 1000 * actions.len() as u128;
+        let bytes = |action: &Action| match action {
+            Action::ReportLightClientAttack { .. } => 2000,
+            _ => 1000,
+        };
+        let units = u128::from(compute) + actions.iter().map(bytes).sum::<u128>();
         self.transactions.push(unsigned(TransactionBody {
             version: Version::V1,
             genesis: self.genesis.hash(),

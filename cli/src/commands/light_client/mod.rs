@@ -20,7 +20,7 @@ use tokio::runtime;
 use self::verifier::{Verifier, options, state_at};
 use super::json_file;
 use super::serve::stop_signal;
-use super::transactions::{is_applicable, send_each};
+use super::transactions::{send_each, simulated_failure};
 use crate::args::{SendOptions, ServeLight, SyncOptions, TrustOptions};
 use crate::context::Context;
 use crate::error::CliError;
@@ -146,10 +146,16 @@ pub(super) fn report(
             Action::ReportLightClientAttack { evidence } => evidence.vote.validator,
             _ => continue,
         };
-        if !accused.contains(&validator) && is_applicable(&action, &status, sending, context)? {
-            accused.push(validator);
-            reports.push(action);
+        if accused.contains(&validator) {
+            continue;
         }
+        match simulated_failure(&action, &status, sending, context)?.as_deref() {
+            None => reports.push(action),
+            Some("duplicate_evidence") => {}
+            // Later evidence against the same validator may still succeed.
+            Some(_) => continue,
+        }
+        accused.push(validator);
     }
     if reports.is_empty() {
         return Err(LightClientError::NothingToReport.into());

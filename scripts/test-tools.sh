@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Installs the programs that tests run: Node.js, psql, and Python with the packages cryptography and
-# psycopg. Prints nothing if nothing is missing.
+# Installs the programs that tests run: Node.js with npm, psql, and Python with venv and the packages
+# cryptography and psycopg. Prints nothing if nothing is missing.
 set -euo pipefail
 
 packages=()
 command -v node >/dev/null || packages+=(nodejs)
+command -v npm >/dev/null || packages+=(npm)
+python3 -c "import ensurepip" 2>/dev/null || packages+=(python3-venv)
 command -v psql >/dev/null || packages+=(postgresql-client)
 
 # python_package MODULE DEBIAN_PACKAGE PIP_PACKAGE

@@ -1,6 +1,7 @@
 //! The light client of the command line, against a network with staking and against nodes that lie.
 
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use jsonrpsee::RpcModule;
@@ -103,6 +104,7 @@ async fn start_proxy(node: &Node, primary: &str) -> (Proxy, HttpClient) {
     let proxy = Proxy(child.unwrap());
     let url = eventually("the proxy listens", async || {
         let text = std::fs::read_to_string(&log).unwrap();
+        assert!(!text.contains("error:"), "{text}");
         Some(text.split_once("http://")?.1.split_once('\n')?.0.to_owned())
     });
     (
@@ -279,7 +281,7 @@ async fn check_proxy(node: &Node, liar: &Liar) {
     );
 }
 
-async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
+async fn detect_attacks_and_slash(engine: ConsensusKind) {
     // On a slow machine, no evidence may expire, and no validator may be jailed for its late start.
     let document = genesis_document(engine)
         .replace(" = 150\n", " = 100000\n")
@@ -299,7 +301,8 @@ async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
 
     // Genesis is older than the trusting period.
     node.assert_fails(&format!("light sync {TRUST}"), "pass a recent --checkpoint");
-    let header = latest(node).await.header;
+    let block = latest(node).await;
+    let header = block.header.clone();
     node.assert_fails(
         &format!(
             "light sync {TRUST} --checkpoint {}:{}",
@@ -307,11 +310,20 @@ async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
         ),
         "the checkpoint is",
     );
+    // The client saves the checkpoint even if there is no later block. Its second request is for the latest.
+    let (base, is_first) = (block.next_validators.clone(), AtomicBool::new(true));
+    let unchanged = json!(Hex(block.compact(Some(&base))));
+    liar.tell("pyralog_lightBlock", move |result| {
+        if !is_first.swap(false, Ordering::Relaxed) {
+            result.clone_from(&unchanged);
+        }
+    });
+    let checkpoint = format!("{}:{}", header.height, header.id());
     node.cli(&format!(
-        "light sync {TRUST} --checkpoint {}:{}",
-        header.height,
-        header.id()
+        "light sync {TRUST} --checkpoint {checkpoint} --node {}",
+        liar.url
     ));
+    liar.tell("pyralog_lightBlock", |_| ());
 
     check_proxy(node, &liar).await;
 
@@ -364,13 +376,10 @@ async fn lies_are_caught_and_forgers_slashed(engine: ConsensusKind) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn light_client_detects_attacks_under_tendermint() {
-    with_test_timeout(lies_are_caught_and_forgers_slashed(
-        ConsensusKind::Tendermint,
-    ))
-    .await;
+    with_test_timeout(detect_attacks_and_slash(ConsensusKind::Tendermint)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn light_client_detects_attacks_under_pbft() {
-    with_test_timeout(lies_are_caught_and_forgers_slashed(ConsensusKind::Pbft)).await;
+    with_test_timeout(detect_attacks_and_slash(ConsensusKind::Pbft)).await;
 }

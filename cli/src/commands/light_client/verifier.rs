@@ -45,6 +45,8 @@ pub(super) struct Verifier {
     genesis: Genesis,
     age_max: DurationMs,
     dir: PathBuf,
+    /// Set while the trusted state is a checkpoint that has not been saved.
+    has_new_checkpoint: bool,
 }
 
 pub(super) fn options(args: &TrustOptions, genesis: &Genesis) -> Options {
@@ -134,6 +136,7 @@ impl Verifier {
             node,
             genesis,
             dir,
+            has_new_checkpoint: args.trust.checkpoint.is_some(),
         })
     }
 
@@ -160,8 +163,9 @@ impl Verifier {
         }
         let before = self.client.trusted().height;
         let result = operation(&mut self.client, now());
-        if self.client.trusted().height != before {
+        if self.client.trusted().height != before || (self.has_new_checkpoint && result.is_ok()) {
             self.save(STATE_FILE, self.client.trusted())?;
+            self.has_new_checkpoint = false;
         }
         match result {
             Err(LightError::Diverged { evidence, .. }) => {

@@ -149,7 +149,7 @@ pub(super) async fn execute(
     to_json(&response)
 }
 
-/// Serializes a response. Unlike a `Value`, the result keeps the fields in the order of the query.
+/// Serializes a response. Its fields are in the order in which the library has resolved them.
 fn to_json(response: &Response) -> Box<RawValue> {
     to_raw_value(response).expect("all keys are strings")
 }

@@ -1,4 +1,4 @@
-//! The light client of the command line, against a network with staking and against nodes that lie.
+//! The light client of the command line, against a network with staking and malicious nodes.
 
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,19 +30,19 @@ use crate::membership::{Node, address, consensus_key, genesis_document};
 const TRUST: &str = "--genesis net.toml --trusting-period 1h --max-age 1h";
 
 /// Changes the result of a method.
-type Lie = Box<dyn Fn(&str, &mut Value) + Send>;
+type Tampering = Box<dyn Fn(&str, &mut Value) + Send>;
 
 /// Server that forwards requests to a node, and changes the results.
-struct Liar {
+struct MaliciousProxy {
     url: String,
-    lie: Arc<Mutex<Lie>>,
+    tampering: Arc<Mutex<Tampering>>,
     _server: ServerHandle,
 }
 
-impl Liar {
+impl MaliciousProxy {
     async fn start(node: &Node) -> Self {
-        let lie: Arc<Mutex<Lie>> = Arc::new(Mutex::new(Box::new(|_, _| ())));
-        let mut module = RpcModule::new((node.process.client(), Arc::clone(&lie)));
+        let tampering: Arc<Mutex<Tampering>> = Arc::new(Mutex::new(Box::new(|_, _| ())));
+        let mut module = RpcModule::new((node.process.client(), Arc::clone(&tampering)));
         for method in [
             "pyralog_lightBlock",
             "pyralog_lightProof",
@@ -68,14 +68,14 @@ impl Liar {
         let url = format!("http://{}", server.local_addr().unwrap());
         Self {
             url,
-            lie,
+            tampering,
             _server: server.start(module),
         }
     }
 
     /// Changes all results of one method from now on.
-    fn tell(&self, method: &'static str, change: impl Fn(&mut Value) + Send + 'static) {
-        *self.lie.lock().unwrap() = Box::new(move |called, result| {
+    fn tamper(&self, method: &'static str, change: impl Fn(&mut Value) + Send + 'static) {
+        *self.tampering.lock().unwrap() = Box::new(move |called, result| {
             if called == method {
                 change(result);
             }
@@ -166,7 +166,11 @@ fn forge(
 }
 
 /// Trusts the latest block, serves a forgery of a later one to the client, and reports the evidence.
-async fn attack(node: &Node, liar: &Liar, forgery: impl Fn(LightBlock) -> LightBlock) {
+async fn attack(
+    node: &Node,
+    malicious: &MaliciousProxy,
+    forgery: impl Fn(LightBlock) -> LightBlock,
+) {
     let trusted: Value =
         serde_json::from_str(&node.cli(&format!("light sync {TRUST} --output json"))).unwrap();
     let base: ValidatorSet =
@@ -177,10 +181,10 @@ async fn attack(node: &Node, liar: &Liar, forgery: impl Fn(LightBlock) -> LightB
     })
     .await;
     let forged: CompactLightBlock = forgery(latest(node).await).compact(Some(&base));
-    liar.tell("pyralog_lightBlock", move |result| {
+    malicious.tamper("pyralog_lightBlock", move |result| {
         *result = json!(Hex(forged.clone()));
     });
-    let (primary, witness) = (&liar.url, node.process.endpoint());
+    let (primary, witness) = (&malicious.url, node.process.endpoint());
     node.assert_fails(
         &format!("light sync {TRUST} --node {primary} --witness http://{witness}"),
         "attack detected",
@@ -196,8 +200,8 @@ async fn attack(node: &Node, liar: &Liar, forgery: impl Fn(LightBlock) -> LightB
     std::fs::remove_file(file).unwrap();
 }
 
-async fn check_proxy(node: &Node, liar: &Liar) {
-    let (_proxy, proxy) = start_proxy(node, &liar.url).await;
+async fn check_proxy(node: &Node, malicious: &MaliciousProxy) {
+    let (_proxy, proxy) = start_proxy(node, &malicious.url).await;
     let (sender, to) = (Account::development(6), Account::development(7).address());
     let stale = node
         .process
@@ -231,7 +235,7 @@ async fn check_proxy(node: &Node, liar: &Liar) {
     assert_eq!(reason(proxy.peers().await.unwrap_err()), "unverifiable");
 
     let rejected = "verification_failed";
-    liar.tell("pyralog_lightProof", move |result| *result = json!(stale));
+    malicious.tamper("pyralog_lightProof", move |result| *result = json!(stale));
     assert_eq!(
         reason(proxy.account(to).await.unwrap_err()),
         rejected,
@@ -247,7 +251,7 @@ async fn check_proxy(node: &Node, liar: &Liar) {
         rejected,
         "another history"
     );
-    liar.tell("pyralog_lightProof", |result| {
+    malicious.tamper("pyralog_lightProof", |result| {
         let Hex::<ChainProof>(mut proof) = serde_json::from_value(result.take()).unwrap();
         proof.header.tx_root = MerkleRoot::ZERO;
         *result = json!(Hex(proof));
@@ -257,13 +261,13 @@ async fn check_proxy(node: &Node, liar: &Liar) {
         rejected,
         "another header"
     );
-    liar.tell("pyralog_receipts", |result| *result = json!([]));
+    malicious.tamper("pyralog_receipts", |result| *result = json!([]));
     assert_eq!(
         reason(proxy.receipts(height).await.unwrap_err()),
         rejected,
         "omitted receipts"
     );
-    liar.tell("pyralog_block", |result| {
+    malicious.tamper("pyralog_block", |result| {
         result["block"]["transactions"] = json!([]);
     });
     assert_eq!(
@@ -271,7 +275,7 @@ async fn check_proxy(node: &Node, liar: &Liar) {
         rejected,
         "omitted transactions"
     );
-    liar.tell("pyralog_block", |result| {
+    malicious.tamper("pyralog_block", |result| {
         result["block"]["header"]["time"] = json!("1");
     });
     assert_eq!(
@@ -293,7 +297,7 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     for validator in 0..4 {
         nodes.push(Node::start(&document, Some(validator), &nodes, &[]).await);
     }
-    let (node, liar) = (&nodes[0], Liar::start(&nodes[0]).await);
+    let (node, malicious) = (&nodes[0], MaliciousProxy::start(&nodes[0]).await);
     eventually("three blocks", async || {
         (node.height().await > 2).then_some(())
     })
@@ -313,7 +317,7 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     // The client saves the checkpoint even if there is no later block. Its second request is for the latest.
     let (base, is_first) = (block.next_validators.clone(), AtomicBool::new(true));
     let unchanged = json!(Hex(block.compact(Some(&base))));
-    liar.tell("pyralog_lightBlock", move |result| {
+    malicious.tamper("pyralog_lightBlock", move |result| {
         if !is_first.swap(false, Ordering::Relaxed) {
             result.clone_from(&unchanged);
         }
@@ -321,14 +325,14 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     let checkpoint = format!("{}:{}", header.height, header.id());
     node.cli(&format!(
         "light sync {TRUST} --checkpoint {checkpoint} --node {}",
-        liar.url
+        malicious.url
     ));
-    liar.tell("pyralog_lightBlock", |_| ());
+    malicious.tamper("pyralog_lightBlock", |_| ());
 
-    check_proxy(node, &liar).await;
+    check_proxy(node, &malicious).await;
 
     // Half of the power signs a state root of its own, in a round without votes.
-    attack(node, &liar, |real| {
+    attack(node, &malicious, |real| {
         let attackers = real
             .validators
             .iter()
@@ -352,7 +356,7 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     .await;
 
     // All remaining validators sign a second block in the same round.
-    attack(node, &liar, |real| {
+    attack(node, &malicious, |real| {
         let round = real.certificate.votes(&real.validators)[0].round;
         forge(
             Header {

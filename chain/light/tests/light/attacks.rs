@@ -68,7 +68,7 @@ fn count_valid(reports: &[Action], chain: &Chain) -> (usize, usize) {
 fn long_range_fork_is_rejected() {
     let (chain, now) = (chain(), time_of(1_000));
     // All validators of genesis have left, and sign a chain of their own.
-    let fork = Node::lying(&chain, lunatic(1_000, now, &set(0..6)));
+    let fork = Node::malicious(&chain, lunatic(1_000, now, &set(0..6)));
     assert!(
         fork.client(10, options(2_000), &[]).sync(now).is_ok(),
         "the fork is well formed"
@@ -92,7 +92,7 @@ fn long_range_fork_is_rejected() {
 fn exactly_a_third_cannot_forge_a_header() {
     let chain = chain();
     let sync = |attackers| {
-        Node::lying(&chain, lunatic(HEAD, time_of(HEAD), &attackers))
+        Node::malicious(&chain, lunatic(HEAD, time_of(HEAD), &attackers))
             .client(10, options(100), &[])
             .sync(time_of(HEAD))
     };
@@ -103,24 +103,24 @@ fn exactly_a_third_cannot_forge_a_header() {
 #[test]
 fn lunatic_attack_yields_evidence_only_against_attackers() {
     let chain = chain();
-    let (liar, honest) = (
-        Node::lying(&chain, lunatic(HEAD, time_of(HEAD), &set(0..3))),
+    let (malicious, honest) = (
+        Node::malicious(&chain, lunatic(HEAD, time_of(HEAD), &set(0..3))),
         Node::honest(&chain, HEAD),
     );
-    let evidence = detect(&liar, &[liar.clone(), honest.clone()]);
+    let evidence = detect(&malicious, &[malicious.clone(), honest.clone()]);
     assert_eq!(count_valid(&evidence.against_primary, &chain), (0, 3));
     assert_eq!(count_valid(&evidence.against_witness, &chain), (0, 0));
-    let evidence = detect(&honest, &[liar]);
+    let evidence = detect(&honest, &[malicious]);
     assert_eq!(count_valid(&evidence.against_witness, &chain), (0, 3));
 }
 
 #[test]
 fn header_of_a_distant_height_is_refuted_by_its_time() {
     let chain = chain();
-    let liar = Node::lying(&chain, lunatic(900, time_of(HEAD - 1), &set(0..3)));
-    let evidence = detect(&liar, &[Node::honest(&chain, HEAD)]);
+    let malicious = Node::malicious(&chain, lunatic(900, time_of(HEAD - 1), &set(0..3)));
+    let evidence = detect(&malicious, &[Node::honest(&chain, HEAD)]);
     assert_eq!(count_valid(&evidence.against_primary, &chain), (0, 3));
-    let result = liar
+    let result = malicious
         .client(10, options(100), &[Node::honest(&chain, HEAD - 2)])
         .sync(time_of(HEAD));
     assert_eq!(
@@ -139,8 +139,8 @@ fn equivocation_leaves_double_votes_and_amnesia_none() {
         ..chain.block(HEAD).header
     };
     for (round, double_votes) in [(0, 5), (1, 0)] {
-        let liar = Node::lying(&chain, sign(other.clone(), round, set(0..6), set(0..6)));
-        let evidence = detect(&liar, &[Node::honest(&chain, HEAD)]);
+        let malicious = Node::malicious(&chain, sign(other.clone(), round, set(0..6), set(0..6)));
+        let evidence = detect(&malicious, &[Node::honest(&chain, HEAD)]);
         assert_eq!(evidence.against_primary.len(), double_votes);
         assert_eq!(
             count_valid(&evidence.against_primary, &chain),
@@ -152,11 +152,11 @@ fn equivocation_leaves_double_votes_and_amnesia_none() {
 #[test]
 fn unverifiable_witness_is_ignored() {
     let chain = chain();
-    let (honest, liar) = (
+    let (honest, malicious) = (
         Node::honest(&chain, HEAD),
-        Node::lying(&chain, lunatic(HEAD, time_of(HEAD), &set(20..24))),
+        Node::malicious(&chain, lunatic(HEAD, time_of(HEAD), &set(20..24))),
     );
-    let mut client = honest.client(10, options(100), &[liar, honest.clone()]);
+    let mut client = honest.client(10, options(100), &[malicious, honest.clone()]);
     assert!(client.sync(time_of(HEAD)).is_ok());
     assert!(matches!(client.confirmations(), [Err(_), Ok(())]));
 }
@@ -165,14 +165,14 @@ fn unverifiable_witness_is_ignored() {
 fn witnesses_are_compared_even_without_a_new_header() {
     let chain = chain();
     let honest = Node::honest(&chain, HEAD);
-    let liar = Node::lying(&chain, lunatic(HEAD, time_of(HEAD), &set(20..24)));
+    let malicious = Node::malicious(&chain, lunatic(HEAD, time_of(HEAD), &set(20..24)));
     let sync = |witness: Node| {
         honest
             .client(HEAD, options(100), &[witness])
             .sync(time_of(HEAD))
     };
     assert!(sync(honest.clone()).is_ok());
-    assert!(matches!(sync(liar), Err(LightError::Unconfirmed(_))));
+    assert!(matches!(sync(malicious), Err(LightError::Unconfirmed(_))));
 }
 
 #[test]

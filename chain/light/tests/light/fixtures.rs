@@ -223,7 +223,7 @@ impl Node {
         }
     }
 
-    pub(crate) fn lying(chain: &Rc<Chain>, forged: LightBlock) -> Self {
+    pub(crate) fn malicious(chain: &Rc<Chain>, forged: LightBlock) -> Self {
         let head = forged.header.height.get();
         Self {
             forged: Some(forged),

@@ -102,6 +102,8 @@ sim: bootstrap ## simulate SIM_SEEDS networks with faults (20000), and the time 
 	$(call say,Building the simulator)
 	@$(CARGO) build --locked -p pyralog-testnet
 	@scripts/sim.sh "$(CARGO_TARGET_DIR)/debug/pyralog-testnet" $(SIM_SEEDS)
+	$(call say,Simulating proof of work and proof of stake)
+	@$(CARGO) test --locked --release -p pyralog-forks in_many_seeds -- --ignored --nocapture
 
 .PHONY: clients
 clients: bootstrap ## run PostgreSQL clients against the database (needs Node.js, Java, Maven, Go)

@@ -19,6 +19,12 @@ for engine in pbft tendermint; do
     printf '\n== %s: complete nodes, with ledgers and disks\n' "$engine"
     "$testnet" sim --engine "$engine" --validators 1,4 --full-nodes --seeds "$(((some + 9) / 10))"
 done
+printf '\n== raft: crashes and faults of the network\n'
+"$testnet" sim --engine raft --validators 3,5 --seeds "$seeds"
+for engine in raft pow pos pow-pos pos-pow-fallback; do
+    printf '\n== %s: complete nodes, with ledgers and disks\n' "$engine"
+    "$testnet" sim --engine "$engine" --full-nodes --seeds "$(((some + 9) / 10))"
+done
 printf '\n== A single validator\n'
 "$testnet" sim --engine solo --validators 1 --seeds "$some"
 printf '\n== Time to finality, without faults and with crashed validators\n'

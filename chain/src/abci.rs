@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pyralog_primitives::action::Action;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::block::{BLOCK_TRANSACTION_COUNT_MAX, Block};
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::codec::List;
@@ -180,6 +181,7 @@ impl<R: StateReader> Ledger<R> {
             proposer: draft.proposer,
             parent_certificate: certificate,
             evidence: Vec::new(),
+            seal: Seal::Empty,
         }
     }
 
@@ -190,7 +192,7 @@ impl<R: StateReader> Ledger<R> {
         let (parent, own) = (self.info(), self.block_draft(draft));
         let certificate = own.parent_certificate.as_ref();
         let mut execution =
-            self.start_execution(&parent.block, certificate, own.context(parent))?;
+            self.start_execution(&parent.block, certificate, own.context(parent), own.seal)?;
         for offence in &draft.offences {
             // The engine has limits of its own, so an offence may be invalid here.
             let _ = execution.record_offence(*offence, |_| Ok(()))?;

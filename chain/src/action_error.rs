@@ -219,6 +219,12 @@ action_errors! {
         "the header that the evidence calls canonical is not part of this chain",
     92 ApplicationError "application_error"
         "the ABCI application has returned an error code for the transaction",
+    93 UnsupportedConsensus "unsupported_consensus"
+        "no network can change to solo or pow, only raft to raft, and zoned not to proof of stake",
+    94 ConsensusChangeScheduled "consensus_change_scheduled"
+        "another change of the consensus is scheduled; wait for its height",
+    95 ConsensusChangeTooSoon "consensus_change_too_soon"
+        "the consensus can change only more than 128 blocks after the proposal is executed",
 }
 
 impl ActionError {

@@ -11,6 +11,8 @@ use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_primitives::validators::ValidatorSet;
 use serde::Serialize;
 
+use crate::consensus_schedule::ConsensusSchedule;
+
 /// Parameters and upgrades that apply to the next block.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
 pub struct ChainConfig {
@@ -22,10 +24,13 @@ pub struct ChainConfig {
     pub scheduled_upgrade: Option<Upgrade>,
     /// Latest upgrade whose height is reached.
     pub active_upgrade: Option<Upgrade>,
+    /// The consensus and its changes.
+    pub consensus: ConsensusSchedule,
 }
 
 impl Canonical for ChainConfig {
-    const ENCODED_BYTES_MAX: usize = Membership::ENCODED_BYTES_MAX + 256;
+    const ENCODED_BYTES_MAX: usize =
+        Membership::ENCODED_BYTES_MAX + ConsensusSchedule::BYTES_MAX + 256;
 }
 
 impl ChainConfig {
@@ -35,6 +40,7 @@ impl ChainConfig {
             membership: genesis.membership().cloned(),
             scheduled_upgrade: None,
             active_upgrade: None,
+            consensus: ConsensusSchedule::new(*genesis.consensus()),
         }
     }
 

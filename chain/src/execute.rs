@@ -5,7 +5,7 @@
 //!   invalid transaction changes nothing;
 //! - the actions of a transaction are atomic;
 //! - the token supply is conserved: receivers and the proposer gain what senders lose,
-//!   except for the burned fees, which are counted.
+//!   except for the burned fees, which are counted, and the rewards of miners.
 //!
 //! A transaction that would raise the written bytes of the block above
 //! [`BLOCK_WRITE_BYTES_MAX`] is invalid in this block.
@@ -16,7 +16,7 @@
 
 use std::collections::BTreeMap;
 
-use pyralog_primitives::block::Header;
+use pyralog_primitives::block::{Header, Seal};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::{Event, Outcome, Receipt};
@@ -93,6 +93,8 @@ pub struct Execution<'a, R> {
     state: Overlay<R>,
     rules: &'a Rules,
     context: BlockContext,
+    /// Set if the proposer is a miner, which need not be a validator.
+    is_mined: bool,
     chain: ChainState,
     used: Usage,
     tips: Amount,
@@ -116,6 +118,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
             state,
             rules,
             context,
+            is_mined: false,
             chain,
             used: Usage::default(),
             tips: Amount::ZERO,
@@ -127,6 +130,10 @@ impl<'a, R: StateReader> Execution<'a, R> {
             },
             sent_counts: BTreeMap::new(),
         })
+    }
+
+    pub(crate) const fn set_seal(&mut self, seal: Seal) {
+        self.is_mined = seal.is_work();
     }
 
     /// Returns the price of a byte and of a unit of compute in this block.
@@ -298,17 +305,20 @@ impl<'a, R: StateReader> Execution<'a, R> {
         MembershipExecutor::new(&mut self.state, self.rules, height, time)
     }
 
-    /// Records which validators did not sign for the parent, according to the parent
-    /// certificate in the block. Must be called before anything else.
+    /// Records the parent, and the validators that did not sign for it if the block has its certificate.
+    /// Must be called before anything else.
     pub(crate) fn record_parent(
         &mut self,
         header: &Header,
-        certificate: &Certificate,
+        certificate: Option<&Certificate>,
     ) -> Result<(), StateError<R::Error>> {
+        history::record_parent(&mut self.state, self.rules, header, certificate)?;
+        let Some(certificate) = certificate else {
+            return Ok(());
+        };
         let voters = &self.rules.validators.last;
         missed_blocks::record_missed_blocks(&mut self.state, certificate, voters)?;
-        history::record_parent(&mut self.state, self.rules, header, certificate)?;
-        let proposer = self.context.proposer;
+        let proposer = Some(self.context.proposer).filter(|_| !self.is_mined);
         match self.membership() {
             Some(mut membership) => membership.begin_block(proposer, certificate),
             None => Ok(()),
@@ -335,10 +345,15 @@ impl<'a, R: StateReader> Execution<'a, R> {
             height, proposer, ..
         } = self.context;
         let recorded = record_offence(&mut self.state, self.rules, height, offence, verify)?;
+        let is_mined = self.is_mined;
         if let Ok(power_share) = recorded
             && let Some(mut membership) = self.membership()
         {
-            let reporter = membership.validator(proposer)?.operator;
+            let reporter = if is_mined {
+                proposer
+            } else {
+                membership.validator(proposer)?.operator
+            };
             membership.punish_double_sign(offence, power_share, reporter)?;
         }
         Ok(recorded.map(drop))
@@ -354,12 +369,26 @@ impl<'a, R: StateReader> Execution<'a, R> {
     pub fn finish(mut self) -> Result<ExecutionOutput, StateError<R::Error>> {
         shielded::update_note_tree(&mut self.state, self.context.height)?;
         let proposer = self.context.proposer;
-        let (tips, burned) = (self.tips, self.chain.burned);
+        let (tips, burned, is_mined) = (self.tips, self.chain.burned, self.is_mined);
+        let mining = self
+            .rules
+            .config
+            .consensus
+            .current
+            .mining()
+            .filter(|_| is_mined);
+        let reward = mining.map_or(Amount::ZERO, |mining| mining.reward(self.context.height));
+        let income = expect_within_supply(tips.checked_add(reward));
         if let Some(mut membership) = self.membership() {
-            membership.end_block(proposer, tips, burned)?;
-        } else if self.tips > Amount::ZERO {
+            if is_mined {
+                membership.pay_miner(proposer, tips, reward, burned)?;
+            } else {
+                membership.pay_proposer(proposer, tips)?;
+            }
+            membership.end_block(burned, is_mined)?;
+        } else if income > Amount::ZERO {
             let mut account = self.state.account(proposer)?;
-            account.balance = expect_within_supply(account.balance.checked_add(self.tips));
+            account.balance = expect_within_supply(account.balance.checked_add(income));
             self.state.put_account(proposer, &account);
         }
         let config = &self.rules.config;

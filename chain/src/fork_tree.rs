@@ -12,8 +12,9 @@
 //!   and recomputes them on demand. Then it drops leaf blocks, which must be submitted
 //!   again;
 //! - a child of the last final block is never refused for lack of memory: the chain rules
-//!   bound the memory of a block, and the limit is at least [`memory_min`]. A block
-//!   further above is refused if its branch exceeds the limit;
+//!   bound the memory of a block, and the limit is at least [`memory_min`]. Nor is a
+//!   block with a seal, which becomes final only through its descendants; its branch may exceed
+//!   the limit. Other blocks further above are refused if their branch exceeds it;
 //! - the changes of a final block stay in memory until the store reports them as durable,
 //!   so a read always finds them in one of the two.
 
@@ -21,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_genesis::Parameters;
-use pyralog_primitives::block::Block;
+use pyralog_primitives::block::{Block, Seal};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height};
@@ -237,7 +238,10 @@ impl ForkTree {
             .branch_from(*parent)
             .map(|(_, node)| node.total_bytes());
         let needed = node.total_bytes() + settling.sum::<usize>() + below.sum::<usize>();
-        if needed > self.bytes_max && *parent != self.last_final.block {
+        if needed > self.bytes_max
+            && *parent != self.last_final.block
+            && node.block.header.seal == Seal::Empty
+        {
             return Err(ForkTreeFull::Memory {
                 needed: ByteCount::new(needed as u64),
                 max: ByteCount::new(self.bytes_max as u64),

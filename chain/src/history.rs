@@ -34,15 +34,17 @@ pub(crate) fn write_genesis_state(state: &mut WriteSet) {
     state.put(journal_key(&BLOCK_HISTORY), &journal);
 }
 
-/// Records the parent of a block.
+/// Records the parent of a block. A valid block has its certificate if the validators change.
 pub(crate) fn record_parent<R: StateReader>(
     state: &mut Overlay<R>,
     rules: &Rules,
     header: &Header,
-    certificate: &Certificate,
+    certificate: Option<&Certificate>,
 ) -> Result<(), StateError<R::Error>> {
     let sets = &rules.validators;
-    if sets.last != sets.current {
+    if let Some(certificate) = certificate
+        && sets.last != sets.current
+    {
         let transition = ValidatorSetTransition {
             header: header.clone(),
             certificate: certificate.clone(),

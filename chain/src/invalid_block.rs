@@ -1,5 +1,6 @@
 //! Reasons for rejecting a block.
 
+use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::block::BlockError;
 use pyralog_primitives::certificate::CertificateError;
 use pyralog_primitives::merkle::MerkleRoot;
@@ -49,6 +50,20 @@ pub enum InvalidBlock {
         /// Address of the proposer.
         proposer: Address,
     },
+    /// The consensus does not use this kind of seal.
+    #[error("the consensus '{kind}' does not use this kind of seal")]
+    WrongSeal {
+        /// Kind of the consensus.
+        kind: ConsensusKind,
+    },
+    /// The first block of an era lacks the certificate of its parent.
+    #[error(
+        "the validators or the consensus have changed, so the block needs the certificate of its parent"
+    )]
+    ParentNotFinal,
+    /// The certificate of the parent has attestations of a later epoch, or the consensus has no epochs.
+    #[error("the certificate of the parent has attestations of an epoch that has not begun")]
+    EarlyAttestations,
     /// The state root differs from the state after the parent.
     #[error("wrong state root: {found}, expected {expected}")]
     StateRoot {

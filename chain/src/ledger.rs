@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
-use pyralog_primitives::block::{Block, receipts_root};
+use pyralog_primitives::block::{Block, Seal, receipts_root};
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody, TransactionError};
@@ -233,7 +233,8 @@ impl<R: StateReader> Ledger<R> {
             proposer: header.proposer,
         };
         let certificate = block.parent_certificate.as_ref();
-        let mut execution = self.start_execution(&header.parent, certificate, context)?;
+        let mut execution =
+            self.start_execution(&header.parent, certificate, context, header.seal)?;
         for (index, evidence) in block.evidence.iter().enumerate() {
             let recorded = execution.record_evidence(evidence)?;
             recorded.map_err(|reason| InvalidBlock::Evidence { index, reason })?;
@@ -255,7 +256,7 @@ impl<R: StateReader> Ledger<R> {
                 height,
             });
         }
-        Ok(certificate.verify(tip.rules.genesis, &tip.rules.validators.last)?)
+        Ok(tip.rules.check_certificate(certificate, tip.time)?)
     }
 
     /// Starts the execution of a block on the state after its parent, and records the
@@ -265,11 +266,13 @@ impl<R: StateReader> Ledger<R> {
         parent: &BlockId,
         certificate: Option<&Certificate>,
         context: BlockContext,
+        seal: Seal,
     ) -> Result<Execution<'_, LayeredState<'_, R>>, StateError<R::Error>> {
         let state = self.forks.state(parent, &self.durable);
         let parent = self.known_tip(parent);
         let mut execution = Execution::new(state, &parent.rules, context)?;
-        if let Some((header, certificate)) = parent.header.as_ref().zip(certificate) {
+        execution.set_seal(seal);
+        if let Some(header) = &parent.header {
             execution.record_parent(header, certificate)?;
         }
         Ok(execution)
@@ -380,7 +383,7 @@ impl<R: StateReader> Application for Ledger<R> {
         self.recompute_outcomes(&parent)?;
         let tip = self.known_tip(&parent);
         tip.rules.check_header(&block.header, tip)?;
-        tip.rules.check_parent_certificate(&block)?;
+        tip.rules.check_parent_certificate(&block, tip)?;
         // Checked before the signatures, because it is cheaper.
         Self::check_bytes(&tip.rules, &facts)?;
         self.check_transactions(&block, &facts, is_checked)?;

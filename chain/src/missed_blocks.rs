@@ -25,7 +25,7 @@ pub(crate) fn record_missed_blocks<R: StateReader>(
     certificate: &Certificate,
     voters: &ValidatorSet,
 ) -> Result<(), StateError<R::Error>> {
-    let Certificate::Quorum { signers, .. } = certificate else {
+    let Some(signers) = certificate.signers() else {
         return Ok(());
     };
     for index in voters.indexes() {

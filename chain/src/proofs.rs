@@ -10,6 +10,7 @@ use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::Claim;
 use pyralog_primitives::codec::{Bytes, Canonical};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::merkle::{MountainRange, prove_inclusion};
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::state::{JournalState, StateKey};
@@ -19,7 +20,7 @@ use pyralog_primitives::validator_set_proof::{ValidatorSetProof, ValidatorSetTra
 use pyralog_primitives::{Hash, Height, LeafIndex};
 use pyralog_tree::StateTree;
 
-use crate::config::ValidatorSets;
+use crate::config::{ChainConfig, ValidatorSets};
 use crate::overlay::StateReader;
 
 /// Latest state that a final header commits to.
@@ -167,7 +168,12 @@ pub fn prove_validators<R: StateReader>(
             above = middle;
         }
     }
-    let proof = ValidatorSetProof::build(certificate, below, history)?;
+    // No change of the consensus lowers the threshold, so verifiers accept this one.
+    let config = read::<ChainConfig, R>(state, &StateKey::Config)?;
+    let rule = config.map_or(FinalityRule::Supermajority, |config| {
+        config.consensus.current.finality_rule()
+    });
+    let proof = ValidatorSetProof::build(rule, certificate, below, history)?;
     proof.map(Some).ok_or(ProveError::TooManyTransitions)
 }
 

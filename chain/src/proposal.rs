@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pyralog_primitives::block::{
-    BLOCK_EVIDENCE_COUNT_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, evidence_root, tx_root,
+    BLOCK_EVIDENCE_COUNT_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, Seal, evidence_root, tx_root,
 };
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::receipt::Receipt;
@@ -77,7 +77,7 @@ pub(crate) fn fill_block<R: StateReader>(
     })
 }
 
-/// Block built by this node. It is already in the fork tree.
+/// Block built by this node. It is already in the fork tree, unless it needs a seal.
 #[derive(Clone, Debug)]
 pub struct Proposal {
     /// Id of the block.
@@ -110,7 +110,7 @@ impl<R: StateReader> Ledger<R> {
         // The certificate is verified later: if it is invalid, the whole block is
         // discarded.
         let certificate = draft.parent_certificate.as_ref();
-        let mut execution = self.start_execution(parent, certificate, context)?;
+        let mut execution = self.start_execution(parent, certificate, context, draft.seal)?;
         let mut evidence = Vec::new();
         for candidate in candidates {
             if evidence.len() < BLOCK_EVIDENCE_COUNT_MAX
@@ -127,9 +127,12 @@ impl<R: StateReader> Ledger<R> {
         let effects = execution.finish()?;
         let block = self.assemble(parent, draft, (taken, &facts), evidence);
         self.check_built_block(parent, &block, &facts)?;
-        let outcome = self.compute_outcome(&block, effects);
-        let (id, block) = (outcome.tip.block, Arc::new(block));
-        self.insert_block(id, Arc::clone(&block), &facts, outcome)?;
+        let (id, block) = (block.id(), Arc::new(block));
+        // A nonce or a signature will change the id.
+        if block.header.seal == Seal::Empty {
+            let outcome = self.compute_outcome(&block, effects);
+            self.insert_block(id, Arc::clone(&block), &facts, outcome)?;
+        }
         Ok(Proposal {
             id,
             block,
@@ -147,7 +150,7 @@ impl<R: StateReader> Ledger<R> {
         let parent = self.known_tip(parent);
         parent.rules.check_header(&block.header, parent)?;
         block.check_body_with_ids(facts.iter().map(|facts| facts.signed_id))?;
-        parent.rules.check_parent_certificate(block)
+        parent.rules.check_parent_certificate(block, parent)
     }
 
     pub(crate) fn assemble(

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::{Block, Header, Seal};
-use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::codec::{Canonical, Version};
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::WriteSet;
-use pyralog_primitives::{Address, CertificateHash, GenesisHash, Height, TimestampMs};
+use pyralog_primitives::{Address, CertificateHash, Era, GenesisHash, Height, TimestampMs};
 
 use crate::config::{ChainConfig, ValidatorSets};
 use crate::execute::BlockContext;
@@ -79,7 +79,7 @@ impl Rules {
     }
 
     /// Checks a header against its parent. Does not check its commitments to its own
-    /// body.
+    /// body, nor the work or the signature of its seal, which the consensus engine checks.
     pub(crate) fn check_header(&self, header: &Header, parent: &Tip) -> Result<(), InvalidBlock> {
         let Version::V1 = header.version;
         check_equal(self.genesis, header.genesis, |expected, found| {
@@ -92,8 +92,18 @@ impl Rules {
         if found <= parent.time {
             return Err(InvalidBlock::TooEarly { min, found });
         }
+        let consensus = &self.config.consensus.current;
+        let is_allowed = match header.seal {
+            Seal::Empty => !consensus.kind().has_forks(),
+            Seal::Work(_) => consensus.mining().is_some(),
+            Seal::Slot(_) => consensus.slots().is_some(),
+        };
+        if !is_allowed {
+            let kind = consensus.kind();
+            return Err(InvalidBlock::WrongSeal { kind });
+        }
         let proposer = header.proposer;
-        if self.validators.current.find(&proposer).is_none() {
+        if !header.seal.is_work() && self.validators.current.find(&proposer).is_none() {
             return Err(InvalidBlock::UnknownProposer { proposer });
         }
         self.check_commitments(header, parent)
@@ -123,12 +133,46 @@ impl Rules {
         )
     }
 
-    /// Verifies the parent certificate.
-    pub(crate) fn check_parent_certificate(&self, block: &Block) -> Result<(), InvalidBlock> {
-        if let Some(certificate) = &block.parent_certificate {
-            certificate.verify(self.genesis, &self.validators.last)?;
+    /// Returns the era of the next block.
+    pub fn era(&self) -> Era {
+        let sets = &self.validators;
+        let transitions = sets.transition_count + u64::from(sets.last != sets.current);
+        let count = transitions + u64::from(self.config.consensus.change_count);
+        Era::new(count.try_into().unwrap_or(u32::MAX))
+    }
+
+    /// Verifies the certificate of the block after which these rules apply.
+    pub(crate) fn check_certificate(
+        &self,
+        certificate: &Certificate,
+        time: TimestampMs,
+    ) -> Result<(), CertificateError> {
+        let consensus = self.config.consensus.at(certificate.height());
+        let rule = consensus.full_node_rule(certificate, time);
+        certificate.verify(self.genesis, rule, &self.validators.last)
+    }
+
+    /// Verifies the parent certificate. The first block of an era needs one, so that light clients can follow.
+    pub(crate) fn check_parent_certificate(
+        &self,
+        block: &Block,
+        parent: &Tip,
+    ) -> Result<(), InvalidBlock> {
+        let is_new_era = self.validators.last != self.validators.current
+            || self.config.consensus.since == block.header.height;
+        // Validators could otherwise date their attestations ahead, to skip the recovery delay.
+        if let Some(Certificate::Attested { height, quorum, .. }) = &block.parent_certificate {
+            let slots = self.config.consensus.at(*height).slots();
+            if Some(quorum.link.source.epoch) > slots.map(|slots| slots.epoch_at(block.header.time))
+            {
+                return Err(InvalidBlock::EarlyAttestations);
+            }
         }
-        Ok(())
+        match &block.parent_certificate {
+            Some(certificate) => Ok(self.check_certificate(certificate, parent.time)?),
+            None if is_new_era && parent.header.is_some() => Err(InvalidBlock::ParentNotFinal),
+            None => Ok(()),
+        }
     }
 
     /// Builds the header of a block with this body on `parent`.
@@ -149,7 +193,7 @@ impl Rules {
             validators_root: self.validators.current.root(),
             next_validators_root: self.validators.next.root(),
             parameters: self.config.parameters.hash(),
-            seal: Seal::Empty,
+            seal: draft.seal,
         }
     }
 }
@@ -162,8 +206,10 @@ pub struct BlockDraft {
     pub time: TimestampMs,
     /// Address of the proposer.
     pub proposer: Address,
-    /// Certificate of the parent; `None` only for the first block.
+    /// Certificate of the parent; `None` for the first block, and if the parent is not final.
     pub parent_certificate: Option<Certificate>,
+    /// Seal of the block, with a zero nonce or signature.
+    pub seal: Seal,
     /// Evidence of offences, in any order. Invalid evidence is left out of the block.
     pub evidence: Vec<Evidence>,
 }

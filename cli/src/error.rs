@@ -310,6 +310,14 @@ pub(crate) enum CliError {
         name: Name,
         problem: Box<ParameterError>,
     },
+    #[error(
+        "cannot set {name}: {problem}; `pyralog genesis new --chain-id any --consensus {kind}` lists the parameters"
+    )]
+    ConsensusParameter {
+        kind: pyralog_genesis::ConsensusKind,
+        name: Name,
+        problem: Box<ParameterError>,
+    },
     #[error("{file} is not a file from `{writer}`: {problem}")]
     InvalidJsonFile {
         file: String,

@@ -105,6 +105,7 @@ impl CommandError for CliError {
             | Self::Timelock(_)
             | Self::TreasuryTooLow { .. }
             | Self::Parameter { .. }
+            | Self::ConsensusParameter { .. }
             | Self::InvalidJsonFile { .. }
             | Self::InvalidEvidence { .. }
             | Self::InvalidResponse { .. }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{BlockId, Height, Signature};
+use pyralog_primitives::{Address, BlockId, Height, Signature};
 
 use crate::effect::Timer;
 use crate::message::Message;
@@ -74,6 +74,9 @@ pub struct Start {
     pub height: Height,
     /// The validators of the height.
     pub validators: Arc<ValidatorSet>,
+    /// The proposer in the header of the previous block; `None` at the first height. All
+    /// validators must get the same value: it selects the first leader of Raft.
+    pub parent_proposer: Option<Address>,
     /// Set if the previous block contained transactions. Their results can be proved only
     /// once there is a block at this height.
     pub parent_has_transactions: bool,

@@ -42,11 +42,12 @@ pub use effect::{Abstention, Effect, FreshProposal, Timer};
 pub use engine::Engine;
 pub use input::{Input, Start, Verdict};
 pub use message::{
-    Justification, Message, MessageError, Proposal, RoundCertificate, RoundEnd, ViewChange,
+    Justification, LeaderVote, Message, MessageError, Proposal, RoundCertificate, RoundEnd,
+    ViewChange,
 };
 pub use quorum::QuorumCertificate;
 pub use record::Record;
 pub use rotation::{Turn, proposer};
 pub use statement::{Position, Statement, Step};
-pub use tick::Tick;
+pub use tick::{Now, Tick};
 pub use verify::{Ed25519, SignatureClaim, Verified, Verifier, verify_certificate};

@@ -33,6 +33,26 @@ pub enum Message {
     Polka(QuorumCertificate),
     /// The proof that a round has ended (Tendermint).
     RoundCertificate(RoundCertificate),
+    /// A vote for the leader of a term (Raft).
+    LeaderVote(LeaderVote),
+}
+
+/// A validator's signed vote for the leader of a Raft term. The vote of a candidate for
+/// itself is its request for votes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct LeaderVote {
+    /// The height.
+    pub height: Height,
+    /// The term.
+    pub term: Round,
+    /// The validator that is to lead the term.
+    pub candidate: Address,
+    /// The latest term in which the candidate acknowledged a block of this height.
+    pub entry_term: Option<Round>,
+    /// The validator that signed the vote.
+    pub validator: Address,
+    /// The signature over the [`Statement`] of the same name.
+    pub signature: Signature,
 }
 
 /// Votes that end a round: they allow every validator to enter the next one.
@@ -179,6 +199,7 @@ impl Message {
             } => wish.height,
             Self::Polka(polka) => polka.height,
             Self::RoundCertificate(over) => over.height,
+            Self::LeaderVote(vote) => vote.height,
         }
     }
 
@@ -192,6 +213,7 @@ impl Message {
             } => wish.round,
             Self::Polka(polka) => polka.round,
             Self::RoundCertificate(over) => over.round,
+            Self::LeaderVote(vote) => vote.term,
         }
     }
 
@@ -204,6 +226,7 @@ impl Message {
             Self::ViewChange {
                 view_change: wish, ..
             } => Some(wish.validator),
+            Self::LeaderVote(vote) => Some(vote.validator),
             Self::Polka(_) | Self::RoundCertificate(_) => None,
         }
     }
@@ -220,6 +243,7 @@ impl Message {
             Self::ViewChange {
                 view_change: wish, ..
             } => Some((wish.validator, wish.statement())),
+            Self::LeaderVote(vote) => Some((vote.validator, vote.statement())),
             Self::Polka(_) | Self::RoundCertificate(_) => None,
         }
     }
@@ -299,6 +323,7 @@ impl Message {
             }
             Self::Polka(polka) => roll.prepared_proof(Some(polka)),
             Self::RoundCertificate(over) => roll.round_certificate(over),
+            Self::LeaderVote(vote) => Ok(vec![roll.leader_vote(vote)?]),
         }
     }
 }
@@ -396,6 +421,14 @@ impl ClaimBuilder<'_> {
         })
     }
 
+    fn leader_vote(&self, vote: &LeaderVote) -> Result<SignatureClaim, MessageError> {
+        Ok(SignatureClaim {
+            key: self.key(vote.validator)?,
+            bytes: vote.statement().sign_bytes(self.genesis),
+            signature: vote.signature,
+        })
+    }
+
     fn prepared_proof(
         &self,
         proof: Option<&QuorumCertificate>,
@@ -418,6 +451,18 @@ impl ViewChange {
             height: self.height,
             round: self.round,
             prepared: self.prepared,
+        }
+    }
+}
+
+impl LeaderVote {
+    /// Returns the statement that the validator signs.
+    pub const fn statement(&self) -> Statement {
+        Statement::LeaderVote {
+            height: self.height,
+            term: self.term,
+            candidate: self.candidate,
+            entry_term: self.entry_term,
         }
     }
 }

@@ -1,9 +1,9 @@
-//! Quorum certificates: proofs that validators with more than two thirds of the power
-//! cast the same vote.
+//! Quorum certificates: proofs that a quorum of the validators cast the same vote.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::certificate::{Certificate, CertificateError, Signers, quorum_signatures};
 use pyralog_primitives::codec::{Canonical, List};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{VALIDATOR_COUNT_MAX, ValidatorSet};
 use pyralog_primitives::vote::{Prepared, Vote, VoteKind};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, Round, SignBytes, Signature};
@@ -26,7 +26,8 @@ pub struct QuorumCertificate {
 }
 
 impl Canonical for QuorumCertificate {
-    const ENCODED_BYTES_MAX: usize = Certificate::ENCODED_BYTES_MAX + 1;
+    const ENCODED_BYTES_MAX: usize =
+        1 + 8 + 4 + 32 + 4 + VALIDATOR_COUNT_MAX / 8 + 4 + VALIDATOR_COUNT_MAX * Signature::BYTES;
 }
 
 impl QuorumCertificate {
@@ -104,7 +105,8 @@ impl QuorumCertificate {
             self.round,
             Some(self.value),
         );
-        let pairs = quorum_signatures(validators, &self.signers, &self.signatures)?;
+        let rule = FinalityRule::Supermajority;
+        let pairs = quorum_signatures(rule, validators, &self.signers, &self.signatures)?;
         let claim = |(key, signature)| SignatureClaim {
             key,
             bytes: bytes.clone(),

@@ -3,7 +3,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::vote::{Prepared, SignedProposal, Vote, VoteKind, VotedValue};
-use pyralog_primitives::{BlockId, GenesisHash, Height, Round, SignBytes};
+use pyralog_primitives::{Address, BlockId, GenesisHash, Height, Round, SignBytes};
 
 /// A statement to sign. A validator that signs two different statements at one
 /// [`Position`] equivocates.
@@ -30,7 +30,8 @@ pub enum Statement {
         round: Round,
         /// The proposed block.
         value: BlockId,
-        /// The earlier round in which a quorum prevoted for the block.
+        /// The earlier round in which a quorum prevoted for the block; in Raft, the earlier
+        /// term in which the leader acknowledged it.
         valid_round: Option<Round>,
     },
     /// A request to enter a round.
@@ -41,6 +42,17 @@ pub enum Statement {
         round: Round,
         /// The latest block that the validator has prepared.
         prepared: Option<Prepared>,
+    },
+    /// A vote for the leader of a Raft term.
+    LeaderVote {
+        /// The height.
+        height: Height,
+        /// The term.
+        term: Round,
+        /// The validator that is to lead the term.
+        candidate: Address,
+        /// The latest term in which the candidate acknowledged a block of this height.
+        entry_term: Option<Round>,
     },
 }
 
@@ -64,7 +76,7 @@ pub struct Position {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize,
 )]
 pub enum Step {
-    /// The request to enter the round.
+    /// The request to enter the round, or the vote for its leader.
     ViewChange,
     /// The proposal.
     Proposal,
@@ -117,6 +129,12 @@ impl Statement {
                 round,
                 prepared,
             } => SignBytes::view_change(genesis, height, round, prepared),
+            Self::LeaderVote {
+                height,
+                term,
+                candidate,
+                entry_term,
+            } => SignBytes::leader_vote(genesis, height, term, candidate, entry_term),
         }
     }
 
@@ -125,7 +143,8 @@ impl Statement {
         match *self {
             Self::Vote { height, .. }
             | Self::Proposal { height, .. }
-            | Self::ViewChange { height, .. } => height,
+            | Self::ViewChange { height, .. }
+            | Self::LeaderVote { height, .. } => height,
         }
     }
 
@@ -134,7 +153,8 @@ impl Statement {
         match *self {
             Self::Vote { round, .. }
             | Self::Proposal { round, .. }
-            | Self::ViewChange { round, .. } => round,
+            | Self::ViewChange { round, .. }
+            | Self::LeaderVote { term: round, .. } => round,
         }
     }
 
@@ -143,19 +163,19 @@ impl Statement {
         match *self {
             Self::Vote { value, .. } => value,
             Self::Proposal { value, .. } => Some(value),
-            Self::ViewChange { .. } => None,
+            Self::ViewChange { .. } | Self::LeaderVote { .. } => None,
         }
     }
 
     /// Returns the height, round and step of the statement.
     pub const fn position(&self) -> Position {
         let step = match self {
-            Self::ViewChange { .. } => Step::ViewChange,
+            Self::ViewChange { .. } | Self::LeaderVote { .. } => Step::ViewChange,
             Self::Proposal { .. } => Step::Proposal,
             Self::Vote { kind, .. } => match kind {
                 VoteKind::Proposal => Step::Proposal,
                 VoteKind::Prevote => Step::Prevote,
-                VoteKind::Precommit | VoteKind::Solo => Step::Precommit,
+                VoteKind::Precommit | VoteKind::Solo | VoteKind::Attestation => Step::Precommit,
             },
         };
         Position {

@@ -6,6 +6,7 @@
 
 use pyralog_primitives::batch::{BatchItem, verify_batch};
 use pyralog_primitives::certificate::{Certificate, CertificateError};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{BadSignature, GenesisHash, PublicKey, SignBytes, Signature};
 
@@ -66,12 +67,13 @@ impl<T> std::ops::Deref for Verified<T> {
 pub fn verify_certificate(
     certificate: Certificate,
     genesis: GenesisHash,
+    rule: FinalityRule,
     validators: &ValidatorSet,
     verifier: &impl Verifier,
 ) -> Result<Verified<Certificate>, CertificateError> {
     let bytes = certificate.sign_bytes(genesis);
     let claims: Vec<SignatureClaim> = certificate
-        .signatures(validators)?
+        .signatures(rule, validators)?
         .map(|(key, signature)| SignatureClaim {
             key,
             bytes: bytes.clone(),

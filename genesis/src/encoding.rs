@@ -12,6 +12,7 @@ use pyralog_primitives::codec::{BoundError, Canonical, List};
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::{Address, BasisPoints, PublicKey, Signature};
 
+use crate::consensus::Consensus;
 use crate::genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
 };
@@ -27,7 +28,6 @@ const FORMAT_WITH_MEMBERSHIP: u8 = 2;
 
 const LENGTH_PREFIX_BYTES: usize = 4;
 const AMOUNT_BYTES: usize = 16;
-const CONSENSUS_BYTES_MAX: usize = 1 + 4 * 8;
 const PARAMETERS_BYTES: usize = 7 * 8 + 2 * AMOUNT_BYTES;
 const ACCOUNT_BYTES: usize = Address::BYTES + AMOUNT_BYTES;
 const VALIDATOR_BYTES_MAX: usize =
@@ -37,7 +37,7 @@ impl Canonical for Genesis {
     const ENCODED_BYTES_MAX: usize = 1
         + (LENGTH_PREFIX_BYTES + CHAIN_ID_BYTES_MAX)
         + 8
-        + CONSENSUS_BYTES_MAX
+        + Consensus::BYTES_MAX
         + PARAMETERS_BYTES
         + (Membership::ENCODED_BYTES_MAX + VALIDATOR_COUNT_MAX * (1 + Address::BYTES + 2))
         + (LENGTH_PREFIX_BYTES + ACCOUNT_COUNT_MAX * ACCOUNT_BYTES)

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_primitives::SecretKey;
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{
     Address, Amount, BasisPoints, Domain, GenesisHash, PublicKey, Signature, TimestampMs,
@@ -190,8 +192,25 @@ impl Genesis {
         &self.bootstrap
     }
 
-    /// Returns the validator set of the first block.
+    /// Returns the data that verifies proofs of this network.
+    pub fn trust_root(&self) -> TrustRoot {
+        TrustRoot {
+            genesis: self.hash(),
+            validators: self.validator_set(),
+            rule: self.consensus.finality_rule(),
+        }
+    }
+
+    /// Returns the validator set of the first block. Headers must name a set, so proof of work has a
+    /// placeholder, whose signatures no rule accepts.
     pub fn validator_set(&self) -> ValidatorSet {
+        if self.validators.is_empty() {
+            let placeholder = Validator {
+                key: SecretKey::from_seed(&[0; 32]).public_key(),
+                power: VotingPower::new(1),
+            };
+            return ValidatorSet::new(vec![placeholder]).expect("the key is strong and has power");
+        }
         let member = |validator: &GenesisValidator| Validator {
             key: validator.public_key,
             power: validator.power(),

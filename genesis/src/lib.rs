@@ -23,9 +23,11 @@ pub mod document;
 mod draft;
 mod encoding;
 mod errors;
+mod explanation;
 mod genesis;
 mod limits;
 mod membership;
+mod mining;
 mod names;
 mod parameters;
 mod peer;
@@ -33,10 +35,12 @@ mod problem;
 mod quantity;
 mod read;
 mod rules;
+mod slots;
 mod time;
 
-pub use consensus::{Consensus, ConsensusKind, RoundTiming, SoloTiming};
+pub use consensus::{Consensus, ConsensusKind, RaftTiming, RoundTiming, SoloTiming};
 pub use errors::{ERROR_COUNT_MAX, GenesisError, GenesisErrors, Line};
+pub use explanation::Explanation;
 pub use genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
 };
@@ -44,10 +48,12 @@ pub use membership::{
     MembersParameters, Membership, MembershipKind, MembershipParameters, ParameterEntry,
     ParameterError, ParameterRange, StakeParameters,
 };
+pub use mining::{Mining, Retarget};
 pub use names::{CHAIN_ID_BYTES_MAX, CHAIN_ID_BYTES_MIN, ChainId, NAME_BYTES_MAX, ValidatorName};
 pub use parameters::{BLOCK_OVERHEAD_BYTES, Parameters};
 pub use peer::{PEER_BYTES_MAX, PeerAddress};
 pub use problem::Problem;
 pub use quantity::{Quantity, format_period, parse_period};
 pub use read::GENESIS_BYTES_MAX;
+pub use slots::Slots;
 pub use time::{format_time, parse_time};

@@ -3,18 +3,19 @@
 //! The comment of each row explains the limits. Parsing, validation, the comments of a
 //! new document and the tables of the specification use these rows.
 
+use pyralog_primitives::Amount;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::block::{
     BLOCK_BYTES_MAX as BLOCK_BYTES_ANYWHERE, BLOCK_EVIDENCE_COUNT_MAX,
 };
-use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::TRANSACTION_BYTES_MAX as TRANSACTION_BYTES_ANYWHERE;
 use pyralog_primitives::vote::Evidence;
 
 use crate::parameters::BLOCK_OVERHEAD_BYTES;
 use crate::problem::Problem;
-use crate::quantity::{Quantity, Unit};
+use crate::quantity::{DAY, Quantity, SECOND, Unit};
 
 const KIB: u128 = 1024;
 const MIB: u128 = 1024 * KIB;
@@ -201,12 +202,159 @@ pub(crate) const ROUND_LIMITS: [Limit; 4] = [
         [10, 500, 10_000],
         "Increase of both timeouts per round",
     ),
+    EMPTY_BLOCK_INTERVAL,
+];
+
+const EMPTY_BLOCK_INTERVAL: Limit = Limit::new(
+    "empty_block_interval",
+    Unit::Milliseconds,
+    [10, 5_000, 600_000],
+    "Maximum time that a proposer waits for transactions before it proposes an empty block",
+);
+
+/// Section `[consensus]` of kind `raft`. Too low, below the network latency: leaders are replaced all the
+/// time. Too high: the network stands still for longer when the leader fails.
+pub(crate) const RAFT_LIMITS: [Limit; 2] = [
     Limit::new(
-        "empty_block_interval",
+        "election_timeout",
         Unit::Milliseconds,
-        [10, 5_000, 600_000],
-        "Maximum time that a proposer waits for transactions before it proposes an empty block",
+        [50, 1_000, 60_000],
+        "Minimum time that a follower waits for the leader before it starts an election",
     ),
+    EMPTY_BLOCK_INTERVAL,
+];
+
+/// Too low, near the time in which a block reaches all nodes: miners waste their work on forks.
+const MINING_INTERVAL: Limit = Limit::new(
+    "mining_interval",
+    Unit::Milliseconds,
+    [50, 10_000, 600_000],
+    "Average time between mined blocks",
+);
+
+const RETARGET: Limit = Limit::new(
+    "retarget",
+    Unit::Choice(&["asert", "bitcoin"]),
+    [0, 0, 1],
+    "Rule that adjusts the difficulty: in every block (asert), or once per period (bitcoin)",
+);
+
+/// Too low: the difficulty follows the luck of the miners. Too high: it follows the hash rate slowly.
+const RETARGET_BLOCKS: Limit = Limit::new(
+    "retarget_blocks",
+    Unit::Plain,
+    [8, 288, 100_000],
+    "Half-life of ASERT, or period of Bitcoin's rule, in blocks",
+);
+
+/// Too low: proofs are cheap to forge. Too high: the first miners find no block.
+const DIFFICULTY_MIN: Limit = Limit::new(
+    "difficulty_min",
+    Unit::Plain,
+    [1, 100_000_000, 1_000_000_000_000_000_000],
+    "First and lowest difficulty: the expected number of hashes for a block",
+);
+
+/// The maximum of this and the next limit bound all rewards, so that no supply overflows.
+const BLOCK_REWARD: Limit = Limit::new(
+    "block_reward",
+    Unit::Tokens,
+    [
+        0,
+        Amount::from_tokens(50).get(),
+        Amount::from_tokens(100_000).get(),
+    ],
+    "New tokens for the miner of a block, before the first halving",
+);
+
+const HALVING_BLOCKS: Limit = Limit::new(
+    "halving_blocks",
+    Unit::Plain,
+    [1, 12_600_000, 1_000_000_000],
+    "Number of blocks after which the reward halves",
+);
+
+/// Too low: an ordinary fork splits the network for ever. Too high: the confirmations do not fit into a
+/// branch, together with the blocks of a stalled proof of stake.
+const CONFIRMATIONS: Limit = Limit::new(
+    "confirmations",
+    Unit::Plain,
+    [1, 24, UNFINALIZED_COUNT_MAX as u128 / 2],
+    "Number of mined blocks on top of a block that make it final; no reorganization is deeper",
+);
+
+/// Too low, near the time in which a block reaches all nodes: blocks are orphaned.
+const SLOT_DURATION: Limit = Limit::new(
+    "slot_duration",
+    Unit::Milliseconds,
+    [50, 2_000, 60_000],
+    "Length of a slot",
+);
+
+/// Too high: the blocks of the three epochs before finality do not fit into a branch.
+const EPOCH_SLOTS: Limit = Limit::new(
+    "epoch_slots",
+    Unit::Plain,
+    [2, 4, 8],
+    "Number of slots in an epoch; a block is final after one to two epochs",
+);
+
+/// Too low: an outage costs validators their seats, and proofs from genesis their quorum. Too high: the
+/// network stands still for longer if a third of the stake is lost.
+const RECOVERY_DELAY: Limit = Limit::new(
+    "recovery_delay",
+    Unit::Period,
+    [SECOND, DAY, 365 * DAY],
+    "Time without a new block after which a majority of the stake may finalize, and jail the rest",
+);
+
+/// Too low: miners compete with working validators. Too high: the network stands still for longer.
+const FALLBACK_DELAY: Limit = Limit::new(
+    "fallback_delay",
+    Unit::Period,
+    [SECOND, 3_600 * SECOND, 365 * DAY],
+    "Time without a new block after which miners may continue the chain",
+);
+
+/// Section `[consensus]` of kind `pow`.
+pub(crate) const POW_LIMITS: [Limit; 7] = [
+    MINING_INTERVAL,
+    RETARGET,
+    RETARGET_BLOCKS,
+    DIFFICULTY_MIN,
+    BLOCK_REWARD,
+    HALVING_BLOCKS,
+    CONFIRMATIONS,
+];
+
+/// Section `[consensus]` of kind `pos`.
+pub(crate) const POS_LIMITS: [Limit; 3] = [SLOT_DURATION, EPOCH_SLOTS, RECOVERY_DELAY];
+
+/// Section `[consensus]` of kind `pow-pos`.
+pub(crate) const POW_POS_LIMITS: [Limit; 9] = [
+    MINING_INTERVAL,
+    RETARGET,
+    RETARGET_BLOCKS,
+    DIFFICULTY_MIN,
+    BLOCK_REWARD,
+    HALVING_BLOCKS,
+    SLOT_DURATION,
+    EPOCH_SLOTS,
+    RECOVERY_DELAY,
+];
+
+/// Section `[consensus]` of kind `pos-pow-fallback`.
+pub(crate) const FALLBACK_LIMITS: [Limit; 10] = [
+    MINING_INTERVAL,
+    RETARGET,
+    RETARGET_BLOCKS,
+    DIFFICULTY_MIN,
+    BLOCK_REWARD,
+    HALVING_BLOCKS,
+    CONFIRMATIONS,
+    SLOT_DURATION,
+    EPOCH_SLOTS,
+    FALLBACK_DELAY,
 ];
 
 // The limits of this table never exceed those of the codec.
@@ -215,7 +363,7 @@ const _: () = {
     assert!(TRANSACTION_BYTES_MAX.max == TRANSACTION_BYTES_ANYWHERE as u128);
     let counts_and_option = 4 + 4 + 1;
     let evidence = BLOCK_EVIDENCE_COUNT_MAX * Evidence::ENCODED_BYTES_MAX;
-    let rest = Header::ENCODED_BYTES_MAX + Certificate::ENCODED_BYTES_MAX;
+    let rest = Header::ENCODED_BYTES_MAX + Certificate::DIRECT_BYTES_MAX;
     assert!(BLOCK_OVERHEAD_BYTES.get() >= (counts_and_option + evidence + rest) as u64);
 };
 
@@ -227,16 +375,17 @@ mod tests {
 
     #[test]
     fn limits_are_inclusive() {
-        for limit in PARAMETER_LIMITS
-            .iter()
-            .chain(&SOLO_LIMITS)
-            .chain(&ROUND_LIMITS)
-        {
+        for limit in PARAMETER_LIMITS.iter().chain(
+            crate::ConsensusKind::ALL
+                .iter()
+                .flat_map(|kind| kind.limits()),
+        ) {
             let (min, max) = (limit.min(), limit.max());
             assert_eq!(limit.check(limit.min), Ok(()));
             assert_eq!(limit.check(limit.max), Ok(()));
-            let below = limit.check(limit.min - 1);
-            assert_eq!(below, Err(Problem::BelowMin { min }));
+            if let Some(below) = limit.min.checked_sub(1) {
+                assert_eq!(limit.check(below), Err(Problem::BelowMin { min }));
+            }
             let above = limit.check(limit.max + 1);
             assert_eq!(above, Err(Problem::AboveMax { max }));
         }
@@ -246,8 +395,11 @@ mod tests {
     fn specification_has_row_for_each_limit() {
         for limit in PARAMETER_LIMITS
             .iter()
-            .chain(&SOLO_LIMITS)
-            .chain(&ROUND_LIMITS)
+            .chain(
+                crate::ConsensusKind::ALL
+                    .iter()
+                    .flat_map(|kind| kind.limits()),
+            )
             .chain(
                 crate::MembershipKind::ALL
                     .iter()

@@ -159,14 +159,33 @@ pub enum Problem {
     TimeOutOfRange,
 
     // Consensus.
-    /// The consensus kind is planned but not implemented.
+    /// The consensus kind is `gossip`.
     #[error(
-        "the consensus '{kind}' is not implemented in this version; use {}",
-        known_kinds()
+        "gossip has no chain and no genesis document; connect the databases with `pyralog gossip`"
     )]
-    PlannedKind {
-        /// The planned kind.
-        kind: &'static str,
+    GossipKind,
+    /// A name is not among the choices.
+    #[error("unknown value; use {}", names.join(" or "))]
+    UnknownChoice {
+        /// The choices.
+        names: &'static [&'static str],
+    },
+    /// Proof of work has validators or a membership.
+    #[error("the consensus 'pow' has no validators; remove this, or use 'pow-pos'")]
+    WorkWithValidators,
+    /// Proof of stake has no membership.
+    #[error("the consensus '{kind}' needs a [membership] section; add one with kind = \"stake\"")]
+    StakeWithoutMembership {
+        /// The consensus kind.
+        kind: ConsensusKind,
+    },
+    /// A delay is too short for the epochs.
+    #[error(
+        "shorter than eight epochs, so it may pass while the validators work; write {min} or more"
+    )]
+    DelayWithinEpochs {
+        /// Length of eight epochs.
+        min: Quantity,
     },
     /// The consensus kind is that of a rollup.
     #[error(
@@ -243,7 +262,7 @@ pub enum Problem {
     },
     /// The supply is too large for a network whose validators change.
     #[error(
-        "with this section, balances and stakes may total at most {} tokens; lower them",
+        "in a network that mints tokens, balances and stakes may total at most {} tokens; lower them",
         crate::membership::GENESIS_SUPPLY_MAX
     )]
     SupplyAboveMax,

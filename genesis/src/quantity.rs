@@ -38,6 +38,8 @@ pub(crate) enum Unit {
     Tokens,
     /// Basis points, written as a percentage.
     Percent,
+    /// Index in a list of names, written as the name.
+    Choice(&'static [&'static str]),
 }
 
 impl Unit {
@@ -51,6 +53,10 @@ impl Unit {
             Self::Period => parse_with_suffix(text, &PERIOD_SUFFIXES).ok_or(Problem::PeriodForm),
             Self::Tokens => parse_amount(text).map(Amount::get),
             Self::Percent => parse_percentage(text).map(BasisPoints::get),
+            Self::Choice(names) => {
+                let index = names.iter().position(|name| *name == text);
+                Ok(index.ok_or(Problem::UnknownChoice { names })? as u128)
+            }
         }
     }
 }
@@ -79,7 +85,12 @@ impl Quantity {
         match self.unit {
             Unit::Plain => self.to_string(),
             Unit::Bytes if !self.number.is_multiple_of(KIB) => self.to_string(),
-            Unit::Bytes | Unit::Milliseconds | Unit::Period | Unit::Tokens | Unit::Percent => {
+            Unit::Bytes
+            | Unit::Milliseconds
+            | Unit::Period
+            | Unit::Tokens
+            | Unit::Percent
+            | Unit::Choice(_) => {
                 format!("\"{self}\"")
             }
         }
@@ -104,6 +115,12 @@ impl fmt::Display for Quantity {
             }
             Unit::Tokens => return Amount::new(self.number).fmt(f),
             Unit::Percent => return BasisPoints::saturating(self.number).fmt(f),
+            Unit::Choice(names) => {
+                match (0..).zip(names).find(|(index, _)| *index == self.number) {
+                    Some((_, name)) => return f.write_str(name),
+                    None => (1, ""),
+                }
+            }
         };
         let digits = (self.number / divisor).to_string();
         if ending.is_empty() {

@@ -28,12 +28,7 @@ pub(crate) fn check(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
         report.check_result(&FieldPath::of("time"), check_time(time));
     }
     if let Some(consensus) = &draft.consensus {
-        check_limits(
-            "consensus",
-            consensus.kind.limits(),
-            &consensus.numbers,
-            report,
-        );
+        check_consensus(consensus.kind, &consensus.numbers, report);
     }
     check_parameters(&draft.parameters, report);
     check_accounts(&draft.accounts, report);
@@ -43,7 +38,47 @@ pub(crate) fn check(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
     if let Some(membership) = &draft.membership {
         check_membership(draft, membership, supply, report);
     }
+    match draft.consensus.as_ref().map(|consensus| consensus.kind) {
+        Some(ConsensusKind::Pow) => check_pow(draft, supply, report),
+        Some(kind) if kind.has_attestations() && draft.membership.is_none() => {
+            let problem = Problem::StakeWithoutMembership { kind };
+            report.report(&FieldPath::of("consensus").key("kind"), problem);
+        }
+        _ => {}
+    }
     check_bootstrap(&draft.bootstrap, report);
+}
+
+/// Checks the parameters of a consensus, individually and against each other.
+pub(crate) fn check_consensus(
+    kind: ConsensusKind,
+    numbers: &[Option<u128>],
+    report: &mut ErrorCollector<'_>,
+) {
+    check_limits("consensus", kind.limits(), numbers, report);
+    let find = |key| find_number(kind.limits(), numbers, key);
+    for key in ["recovery_delay", "fallback_delay"] {
+        if let [Some(delay), Some(slot), Some(slots)] =
+            [key, "slot_duration", "epoch_slots"].map(find)
+            && delay < 8 * slot * slots
+        {
+            let min = Quantity::new(8 * slot * slots, Unit::Period);
+            let problem = Problem::DelayWithinEpochs { min };
+            report.report(&FieldPath::of("consensus").key(key), problem);
+        }
+    }
+}
+
+fn check_pow(draft: &GenesisDraft, supply: Option<Amount>, report: &mut ErrorCollector<'_>) {
+    if !draft.validators.is_empty() {
+        let path = FieldPath::of("validators").index(0);
+        report.report(&path, Problem::WorkWithValidators);
+    }
+    if draft.membership.is_some() {
+        report.report(&FieldPath::of("membership"), Problem::WorkWithValidators);
+    } else if supply > Some(GENESIS_SUPPLY_MAX) {
+        report.report(&FieldPath::of("accounts"), Problem::SupplyAboveMax);
+    }
 }
 
 fn check_limits(
@@ -106,9 +141,9 @@ pub(crate) fn check_changed_parameters(
     check_parameters(&numbers, report);
 }
 
-/// Returns the value of a membership parameter, if it is within its limits.
-fn find_number(kind: MembershipKind, numbers: &[Option<u128>], key: &str) -> Option<u128> {
-    let mut all = kind.limits().iter().zip(numbers);
+/// Returns the value of a parameter, if it is within its limits.
+fn find_number(limits: &[Limit], numbers: &[Option<u128>], key: &str) -> Option<u128> {
+    let mut all = limits.iter().zip(numbers);
     let (limit, number) = all.find(|(limit, _)| limit.key == key)?;
     number.filter(|number| limit.check(*number).is_ok())
 }
@@ -121,7 +156,7 @@ pub(crate) fn check_membership_parameters(
 ) {
     check_limits("membership", kind.limits(), numbers, report);
     let path = |key: &'static str| FieldPath::of("membership").key(key);
-    let find = |key| find_number(kind, numbers, key);
+    let find = |key| find_number(kind.limits(), numbers, key);
     if let [Some(voting), Some(timelock), Some(unbonding)] =
         ["voting_period", "timelock", "unbonding_time"].map(find)
         && unbonding <= voting + timelock
@@ -162,7 +197,7 @@ fn check_membership(
     if supply > Some(GENESIS_SUPPLY_MAX) {
         report.report(&FieldPath::of("membership"), Problem::SupplyAboveMax);
     }
-    if let Some(min) = find_number(*kind, numbers, "self_stake_min") {
+    if let Some(min) = find_number(kind.limits(), numbers, "self_stake_min") {
         for (index, validator) in draft.validators.iter().enumerate() {
             if validator.stake.is_some_and(|stake| stake.get() < min) {
                 let min = Quantity::new(min, Unit::Tokens);
@@ -254,11 +289,11 @@ fn check_accounts(accounts: &[AccountDraft], report: &mut ErrorCollector<'_>) {
 fn check_validators(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
     let validators = draft.validators.as_slice();
     check_count("validators", validators.len(), VALIDATOR_COUNT_MAX, report);
-    if validators.is_empty() {
+    let kind = draft.consensus.as_ref().map(|consensus| consensus.kind);
+    if validators.is_empty() && kind != Some(ConsensusKind::Pow) {
         report.report(&FieldPath::of("validators"), Problem::NoValidator);
     }
-    let is_solo = |kind| kind == Some(ConsensusKind::Solo);
-    if validators.len() > 1 && is_solo(draft.consensus.as_ref().map(|consensus| consensus.kind)) {
+    if validators.len() > 1 && kind == Some(ConsensusKind::Solo) {
         report.report(&FieldPath::of("validators").index(1), Problem::SoloWithMany);
     }
     // Signature verification is slow: verify at most the size of a validator set.

@@ -1,9 +1,10 @@
 //! Command-line arguments of the node.
 
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
-use pyralog_primitives::Height;
+use pyralog_primitives::{Address, Height};
 
 use crate::abci::AbciArgs;
 use crate::roles::{ObeliskArgs, PyramidArgs};
@@ -64,6 +65,15 @@ pub struct Args {
     /// a member directory from `pyralog cluster create`
     #[arg(long, value_name = "DIR", requires = "validator_key")]
     pub(crate) failover: Option<PathBuf>,
+    /// Mine on N threads; with 0, only serve jobs to external miners
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "N", requires_all = ["mine_to", "genesis"], value_parser = clap::value_parser!(u16).range(0..=1024))]
+    pub(crate) mine: Option<u16>,
+    /// Pay the rewards of mined blocks to this account
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "ADDRESS", requires = "mine")]
+    pub(crate) mine_to: Option<Address>,
+    /// Limit each mining thread to this many hashes per second
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "HASHES", requires = "mine")]
+    pub(crate) mine_rate_max: Option<NonZeroU64>,
     /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that, and pass it at each start
     #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT", requires = "genesis")]
     pub(crate) skip_upgrade: Option<Height>,

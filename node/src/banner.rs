@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use pyralog_genesis::Genesis;
+use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_keys::DEVELOPMENT_MNEMONIC;
 use pyralog_primitives::{Address, Height};
 use pyralog_swarm::PeerAddress;
@@ -15,6 +15,9 @@ use crate::development;
 /// Information about a starting node for its operator.
 pub(crate) struct Banner<'a> {
     pub(crate) genesis: &'a Genesis,
+    pub(crate) consensus: ConsensusKind,
+    /// Account that receives the rewards of mining.
+    pub(crate) miner: Option<Address>,
     pub(crate) genesis_file: &'a Path,
     pub(crate) store: &'a Path,
     pub(crate) config: &'a Path,
@@ -36,11 +39,7 @@ impl Banner<'_> {
     /// Formats the banner: a name and a value on each line.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("Pyralog {}\n\n", env!("CARGO_PKG_VERSION"));
-        let chain = format!(
-            "{} ({})",
-            self.genesis.chain_id(),
-            self.genesis.consensus().kind()
-        );
+        let chain = format!("{} ({})", self.genesis.chain_id(), self.consensus);
         let role = match self.validator {
             Some(address) => format!("validator {address}"),
             None if self.is_under_cometbft => "ABCI application of CometBFT".to_owned(),
@@ -48,6 +47,11 @@ impl Banner<'_> {
                 "standby: another machine signs for the validator".to_owned()
             }
             None => "full node (no --validator-key)".to_owned(),
+        };
+        let role = match (self.miner, self.validator) {
+            (Some(recipient), None) => format!("miner for {recipient}"),
+            (Some(_), Some(_)) => format!("{role}, and miner"),
+            (None, _) => role,
         };
         let (rpc, metrics) = (self.rpc, self.metrics);
         let p2p = match self.p2p {

@@ -122,6 +122,14 @@ pub enum NodeError {
     /// taken over meanwhile.
     #[error("cannot take over the validator: {0}")]
     ReplicatedConsensusData(ConsensusDataError),
+    /// The command line does not suit the consensus.
+    #[error("the consensus '{kind}' {problem}")]
+    WrongConsensus {
+        /// Kind of the consensus.
+        kind: pyralog_genesis::ConsensusKind,
+        /// The conflict and its remedy.
+        problem: &'static str,
+    },
     /// The password of the validator key is missing.
     #[error("the validator key is encrypted; use --password-file FILE")]
     NoPassword,
@@ -270,7 +278,9 @@ impl NodeError {
     /// Returns the exit code for this error.
     pub fn exit_code(&self) -> Exit {
         match self {
-            Self::NoHome | Self::NoNetwork | Self::NoPassword => Exit::Usage,
+            Self::NoHome | Self::NoNetwork | Self::NoPassword | Self::WrongConsensus { .. } => {
+                Exit::Usage
+            }
             Self::InUse(_)
             | Self::ConsensusData(ConsensusDataError::File(OpenFileError::InUse { .. })) => {
                 Exit::InUse

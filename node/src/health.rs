@@ -31,8 +31,6 @@ pub(crate) struct Health {
     pub(crate) store: Arc<Store>,
     pub(crate) feed: Arc<Feed>,
     pub(crate) metrics: Arc<Metrics>,
-    /// Maximum time between blocks of a healthy chain.
-    pub(crate) block_interval: DurationMs,
     pub(crate) syncing: Arc<SyncStatus>,
     pub(crate) started: TimestampMs,
     pub(crate) is_disk_low: Arc<AtomicBool>,
@@ -126,7 +124,14 @@ impl Health {
     }
 
     fn chain_state(&self) -> CheckState {
-        let interval = self.block_interval;
+        let interval = self
+            .feed
+            .head()
+            .rules
+            .config
+            .consensus
+            .current
+            .finality_delay();
         let limit = (interval.get() * STUCK_INTERVALS).max(STUCK_MIN.get());
         if self.syncing.is_syncing() {
             return self.syncing_state(DurationMs::new(limit));

@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
-use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis};
+use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
 use pyralog_keys::{Keystore, Password};
 use pyralog_primitives::{Height, SecretKey};
 use zeroize::Zeroizing;
 
-use crate::args::Args;
+use crate::args::{Args, Command};
+use crate::chain::MinerSettings;
 use crate::development;
 use crate::error::NodeError;
 use crate::home::{Home, read_text, read_text_if_exists, write_text};
@@ -30,6 +31,8 @@ pub(crate) struct ChainSpec {
     pub(crate) genesis: Genesis,
     /// Height of an upgrade that the operator ignores.
     pub(crate) skipped_upgrade: Option<Height>,
+    /// `None` if the node does not mine.
+    pub(crate) mining: Option<MinerSettings>,
 }
 
 impl ChainSpec {
@@ -45,10 +48,43 @@ impl ChainSpec {
                 genesis_document: document,
                 genesis,
                 skipped_upgrade: args.skip_upgrade,
+                mining: args
+                    .mine
+                    .zip(args.mine_to)
+                    .map(|(thread_count, recipient)| MinerSettings {
+                        thread_count,
+                        recipient,
+                        rate_max: args.mine_rate_max,
+                    }),
             }),
             Err(mistakes) => Err(NodeError::Genesis { path, mistakes }),
         }
     }
+}
+
+/// Checks that the command line suits the consensus of genesis.
+pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Result<(), NodeError> {
+    let (consensus, has_key) = (genesis.consensus(), args.validator_key.is_some());
+    let kind = consensus.kind();
+    let is_external = has_app || matches!(args.command, Some(Command::Abci(_)));
+    // With a membership, governance may introduce mining later.
+    let problem = if args.mine.is_some()
+        && consensus.mining().is_none()
+        && genesis.membership().is_none()
+    {
+        "has no mining; remove --mine"
+    } else if has_key && kind == ConsensusKind::Pow {
+        "has no validators; remove --validator-key, and mine with --mine N --mine-to ADDRESS"
+    } else if has_key && kind == ConsensusKind::Zoned && args.failover.is_none() && !is_external {
+        "needs a cluster for each validator; create one with `pyralog cluster create`, and pass --failover DIR"
+    } else if kind.has_forks() && args.failover.is_some() {
+        "does not support failover; remove --failover"
+    } else if kind.has_forks() && is_external {
+        "does not support ABCI, which cannot undo a block"
+    } else {
+        return Ok(());
+    };
+    Err(NodeError::WrongConsensus { kind, problem })
 }
 
 /// Loads the configuration from all layers.

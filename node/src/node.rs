@@ -12,6 +12,7 @@ use pyralog_anchor::AnchorSettings;
 use pyralog_chain::Application;
 use pyralog_chain::mempool::Limits;
 use pyralog_config::{DatabaseSettings, Settings};
+use pyralog_driver::AnyEngine;
 use pyralog_failover::ConsensusDisks;
 use pyralog_genesis::Genesis;
 use pyralog_p2p::Channel;
@@ -30,8 +31,8 @@ use tokio::task::JoinSet;
 
 use crate::abci::{self, CometBft};
 use crate::chain::{
-    AbciThread, AnyEngine, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData,
-    Feed, block_interval, open_consensus_data, proposal_delay,
+    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed, Miner,
+    open_consensus_data, proposal_delay,
 };
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
@@ -123,13 +124,16 @@ impl Node {
             store: Arc::clone(replica.store()),
             feed: Arc::new(Feed::new(head)),
             pool: pool.handle,
+            miner: network
+                .mining
+                .map(|settings| Arc::new(Miner::new(settings))),
             metrics,
             is_disk_low: Arc::default(),
             syncing: Arc::default(),
             clock: Clock::start(),
             stop: stopped,
         };
-        let health = Arc::new(shared.health(block_interval(network.genesis.consensus())));
+        let health = Arc::new(shared.health());
         health.check_disk_space();
         let mut tasks = JoinSet::new();
         let (key, swarm) = match consensus {
@@ -278,6 +282,7 @@ struct SharedHandles {
     store: Arc<Store>,
     feed: Arc<Feed>,
     pool: PoolHandle,
+    miner: Option<Arc<Miner>>,
     metrics: Arc<Metrics>,
     is_disk_low: Arc<AtomicBool>,
     syncing: Arc<SyncStatus>,
@@ -299,18 +304,21 @@ impl SharedHandles {
         let memory = open_consensus(network, home, (key, disks))?;
         let own = key.map(|key| key.public_key().address());
         let keep = settings.store.keep_blocks;
+        let consensus = replica.ledger.rules().config.consensus.current;
         let parts = ChainComponents {
             settings: driver_settings(network, channels.is_some()),
             replica,
             app,
-            engine: AnyEngine::of(network.genesis.consensus(), own),
+            engine: AnyEngine::of(&consensus, own),
+            engine_switch: |engine, consensus, own| *engine = AnyEngine::of(consensus, own),
+            miner: self.miner.clone(),
             signer: memory.signer,
             logs: memory.logs,
             network: channels,
             proposer: own,
             is_takeover,
             skipped_upgrade: network.skipped_upgrade,
-            proposal_delay: proposal_delay(network.genesis.consensus()),
+            proposal_delay: proposal_delay(&consensus),
             pool: self.pool.clone(),
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
@@ -354,12 +362,11 @@ impl SharedHandles {
         peers::follow_validators(swarm.handle(), self.feed.subscribe(), self.stop.clone())
     }
 
-    fn health(&self, block_interval: DurationMs) -> Health {
+    fn health(&self) -> Health {
         Health {
             store: Arc::clone(&self.store),
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
-            block_interval,
             syncing: Arc::clone(&self.syncing),
             started: Clock::now(),
             is_disk_low: Arc::clone(&self.is_disk_low),
@@ -387,6 +394,7 @@ impl SharedHandles {
             is_disk_low: Arc::clone(&self.is_disk_low),
             syncing: Arc::clone(&self.syncing),
             peers,
+            miner: self.miner.clone(),
             queries: None,
             app: None,
             is_under_cometbft: false,
@@ -398,10 +406,16 @@ impl SharedHandles {
 
     /// Returns the data of the chain as tables of the SQL database.
     fn tables(&self, context: &RpcContext, database: WeakDatabase) -> ChainTables {
-        let peers = context.peers.clone();
+        let (peers, feed) = (context.peers.clone(), Arc::clone(&self.feed));
         ChainTables::new(Sources {
             store: Arc::clone(&self.store),
             genesis: context.genesis.clone(),
+            branch: Box::new(move || {
+                feed.branch()
+                    .iter()
+                    .map(|entry| Arc::clone(&entry.block))
+                    .collect()
+            }),
             peers: Box::new(move || {
                 let peers = peers.as_ref().map(SwarmHandle::peers);
                 let peers = peers.unwrap_or_default().into_iter();
@@ -529,6 +543,7 @@ fn driver_settings(network: &ChainSpec, has_peers: bool) -> pyralog_driver::Sett
         genesis: network.genesis.hash(),
         drift_max: network.genesis.parameters().time_drift_max,
         has_peers,
+        is_miner: network.mining.is_some(),
     }
 }
 

@@ -20,7 +20,7 @@ use crate::database::{self, SqlThreads};
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, write_text};
-use crate::inputs::{ChainSpec, load_settings, validator_key, write_files};
+use crate::inputs::{ChainSpec, check_role, load_settings, validator_key, write_files};
 use crate::node::{ConsensusMode, Node, guard_home};
 use crate::progress::show_progress;
 use crate::roles;
@@ -58,6 +58,7 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     }
     let loaded = load_settings(args, &home)?;
     let has_app = abci::app_address(&loaded.settings().consensus)?.is_some();
+    check_role(args, &network.genesis, has_app)?;
     let key = validator_key(args, &home, (&network.genesis, has_app))?;
     let abci = match &args.command {
         Some(Command::Abci(AbciArgs {
@@ -240,6 +241,8 @@ fn banner(
 ) -> String {
     let banner = Banner {
         genesis: &network.genesis,
+        consensus: node.feed.head().rules.config.consensus.current.kind(),
+        miner: network.mining.map(|mining| mining.recipient),
         genesis_file: &home.genesis(),
         store: &home.store(),
         config: &home.config(),

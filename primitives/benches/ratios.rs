@@ -1,10 +1,16 @@
 //! Cost of the public interfaces relative to the underlying cryptographic functions.
 
+use std::hint::black_box;
+
 use ed25519_zebra::{VerificationKeyBytes, batch};
 use pyralog_measure::{Comparison, compare, report_cost};
 use pyralog_primitives::batch::{BATCH_COUNT_MAX, BatchItem, verify_sources};
+use pyralog_primitives::kernel::hash_pairs;
 use pyralog_primitives::merkle::MountainRange;
-use pyralog_primitives::{LeafIndex, PublicKey, SecretKey, SignBytes, Signature};
+use pyralog_primitives::mining::{MiningJob, Target};
+use pyralog_primitives::{
+    Domain, Hash, HashCount, LeafIndex, PublicKey, SecretKey, SignBytes, Signature,
+};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
@@ -139,7 +145,34 @@ fn bench_merkle_trees() {
     });
 }
 
+fn bench_mining() {
+    const NONCE_COUNT: u32 = 1 << 16;
+    let job = MiningJob {
+        seed: Hash::new([1; 32]),
+        target: Target::from_difficulty(HashCount::new(1 << 60)),
+    };
+    let (inputs, mut hashes) = ([[1; 64]; 64], [[0; 32]; 64]);
+    let claim = Comparison {
+        name: "mining, search for a nonce",
+        reference: "BLAKE3 lanes on fixed inputs",
+        units: NONCE_COUNT,
+        floor: Some(0.8),
+        goal: Some(0.9),
+    };
+    let lanes = || {
+        for _ in 0..NONCE_COUNT / 64 {
+            hash_pairs(
+                Domain::BlockWork,
+                black_box(&inputs),
+                black_box(&mut hashes),
+            );
+        }
+    };
+    compare(&claim, || job.search(0..NONCE_COUNT.into()), lanes);
+}
+
 fn main() {
     bench_signatures();
     bench_merkle_trees();
+    bench_mining();
 }

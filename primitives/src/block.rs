@@ -14,10 +14,12 @@ use crate::hash::{Domain, Hash};
 use crate::ids::{
     BlockId, CertificateHash, GenesisHash, ParametersHash, SignedTransactionId, StateRoot,
 };
-use crate::keys::Address;
+use crate::keys::{Address, Signature};
 use crate::merkle::{MerkleRoot, merkle_root};
-use crate::numbers::{Height, TimestampMs};
+use crate::mining::{MiningJob, WorkSeal};
+use crate::numbers::{Height, TimestampMs, WorkNonce};
 use crate::receipt::{Receipt, ReceiptSummary};
+use crate::sign_bytes::{Purpose, SignBytes};
 use crate::transaction::Transaction;
 use crate::vote::Evidence;
 
@@ -55,13 +57,13 @@ pub struct Header {
     pub time: TimestampMs,
     /// Id of the parent block; zero for the first block.
     pub parent: BlockId,
-    /// Address of the proposer.
+    /// Address of the proposer or the miner.
     pub proposer: Address,
     /// Merkle root of the signed transaction ids, in order.
     pub tx_root: MerkleRoot,
     /// Merkle root of the evidence.
     pub evidence_root: MerkleRoot,
-    /// Hash of the parent's certificate; zero for the first block.
+    /// Hash of the parent's certificate; zero if the block has none.
     pub parent_certificate: CertificateHash,
     /// State root after the parent.
     pub state_root: StateRoot,
@@ -77,8 +79,7 @@ pub struct Header {
     pub seal: Seal,
 }
 
-/// Proof besides votes that a block is acceptable. Proof of work and proof of stake
-/// append their variants.
+/// Proof besides votes that a block is acceptable. New variants are appended at the end.
 #[derive(
     Clone,
     Copy,
@@ -95,16 +96,55 @@ pub struct Header {
 pub enum Seal {
     /// No additional proof: votes decide.
     Empty,
+    /// Proof of work.
+    Work(WorkSeal),
+    /// Signature of the proposer of a slot, over [`Header::slot_sign_bytes`].
+    Slot(Signature),
+}
+
+impl Seal {
+    /// Reports whether the block is mined.
+    pub const fn is_work(&self) -> bool {
+        matches!(self, Self::Work(_))
+    }
 }
 
 impl Canonical for Header {
-    const ENCODED_BYTES_MAX: usize = 1 + 10 * Hash::BYTES + 2 * 8 + Address::BYTES + 1;
+    const ENCODED_BYTES_MAX: usize =
+        1 + 10 * Hash::BYTES + 2 * 8 + Address::BYTES + 1 + Signature::BYTES;
 }
 
 impl Header {
     /// Returns the block id.
     pub fn id(&self) -> BlockId {
         BlockId::new(Domain::Header.hash_encoded(self))
+    }
+
+    /// Returns the job of finding the nonce; `None` if the block is not mined.
+    pub fn mining_job(&self) -> Option<MiningJob> {
+        let Seal::Work(work) = self.seal else {
+            return None;
+        };
+        let nonce = WorkNonce::new(0);
+        Some(MiningJob {
+            seed: self.hash_with(Seal::Work(WorkSeal { nonce, ..work })),
+            target: work.target,
+        })
+    }
+
+    /// Reports whether the block is mined and meets the target that it names.
+    pub fn has_valid_work(&self) -> bool {
+        let is_solved = |nonce| self.mining_job().is_some_and(|job| job.is_solved_by(nonce));
+        matches!(self.seal, Seal::Work(work) if is_solved(work.nonce))
+    }
+
+    /// Returns the message that the proposer of a slot signs.
+    pub fn slot_sign_bytes(&self) -> SignBytes {
+        SignBytes::from_fields(Purpose::SlotHeader, &self.hash_with(Seal::Empty))
+    }
+
+    fn hash_with(&self, seal: Seal) -> Hash {
+        Domain::UnsealedHeader.hash_encoded(&Self { seal, ..*self })
     }
 }
 
@@ -128,7 +168,7 @@ pub struct Block {
     pub transactions: List<Transaction, BLOCK_TRANSACTION_COUNT_MAX>,
     /// Evidence of validator misbehavior.
     pub evidence: List<Evidence, BLOCK_EVIDENCE_COUNT_MAX>,
-    /// Finality certificate of the parent; absent in the first block only.
+    /// Finality certificate of the parent. The first block has none, and a block with a seal may have none.
     #[serde(deserialize_with = "required_option")]
     pub parent_certificate: Option<Certificate>,
 }
@@ -155,8 +195,10 @@ pub enum BlockError {
     /// The first block has a parent, or a later block has none.
     #[error("every block except the first needs a parent and its certificate")]
     Parent,
-    /// The parent certificate does not match the header.
-    #[error("the parent certificate does not match the hash in the header")]
+    /// The parent certificate does not match the header, or relies on later blocks.
+    #[error(
+        "the parent certificate does not match the hash in the header, or relies on later blocks"
+    )]
     ParentCertificate,
     /// The certificate is for a block other than the parent.
     #[error(
@@ -214,9 +256,16 @@ impl Block {
                 CertificateHash::ZERO => Ok(()),
                 _ => Err(BlockError::ParentCertificate),
             },
+            // A sealed block may be built before its parent is final.
+            (Some(_), None) if has_parent && header.seal != Seal::Empty => {
+                match header.parent_certificate {
+                    CertificateHash::ZERO => Ok(()),
+                    _ => Err(BlockError::ParentCertificate),
+                }
+            }
             (Some(previous), Some(certificate)) if has_parent => {
                 let (certified, height) = (certificate.block_id(), certificate.height());
-                if certificate.hash() != header.parent_certificate {
+                if certificate.hash() != header.parent_certificate || !certificate.is_direct() {
                     Err(BlockError::ParentCertificate)
                 } else if (certified, height) != (header.parent, previous) {
                     Err(BlockError::ParentMismatch { certified, height })

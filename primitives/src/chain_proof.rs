@@ -9,7 +9,7 @@
 //! header has other validators, the file contains a [`ValidatorSetProof`] for them.
 //!
 //! Invariant: if [`ChainProof::verify`] succeeds, the claim is true on the chain that
-//! validators with more than two thirds of the power signed, and only the claim
+//! is final by the network's [rule](crate::finality::FinalityRule), and only the claim
 //! determines the data read from the file.
 
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -20,6 +20,7 @@ use crate::action::Value;
 use crate::block::Header;
 use crate::certificate::{Certificate, CertificateError};
 use crate::codec::{BoundError, Canonical};
+use crate::finality::TrustRoot;
 use crate::ids::{BlockId, GenesisHash, SignedTransactionId};
 use crate::merkle::{InclusionProof, MerkleError, MerkleRoot};
 use crate::numbers::Height;
@@ -27,7 +28,6 @@ use crate::receipt::{Event, OutcomeSummary, Receipt, ReceiptSummary};
 use crate::state::{JournalState, StateKey};
 use crate::state_proof::{StateProof, StateProofError};
 use crate::validator_set_proof::{ValidatorSetProof, ValidatorSetProofError};
-use crate::validators::ValidatorSet;
 
 /// Magic bytes of a proof file. The format version follows, so that a newer file is reported as
 /// such.
@@ -217,15 +217,11 @@ impl ChainProof {
         }
     }
 
-    /// Verifies the claim for a network, given the validators of its genesis.
+    /// Verifies the claim for a network.
     /// Returns the height of the block after which, or in which, the claim holds; 0 is
     /// the genesis state.
-    pub fn verify(
-        &self,
-        genesis: GenesisHash,
-        validators: &ValidatorSet,
-    ) -> Result<Height, ChainProofError> {
-        let header = &self.header;
+    pub fn verify(&self, root: &TrustRoot) -> Result<Height, ChainProofError> {
+        let (header, genesis, validators) = (&self.header, root.genesis, &root.validators);
         if header.genesis != genesis {
             let found = header.genesis;
             return Err(ChainProofError::WrongNetwork {
@@ -242,7 +238,7 @@ impl ChainProof {
             });
         }
         if let Some(proof) = &self.validator_set_proof {
-            proof.verify(genesis, validators, header, &self.certificate)?;
+            proof.verify(root, header, &self.certificate)?;
             return Ok(height);
         }
         if validators.root() != header.validators_root {
@@ -250,7 +246,7 @@ impl ChainProof {
                 height: header.height,
             });
         }
-        self.certificate.verify(genesis, validators)?;
+        self.certificate.verify(genesis, root.rule, validators)?;
         Ok(height)
     }
 

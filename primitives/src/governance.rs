@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::Name;
 use crate::amount::Amount;
+use crate::codec::List;
 use crate::keys::Address;
 use crate::label::Label;
 use crate::numbers::{Height, ParameterValue, ProposalId, VotingPower};
@@ -111,6 +112,38 @@ pub enum ProposalContent {
         /// Relation that the statement proves.
         relation: Relation,
     },
+    /// Changes the consensus from a height on.
+    ChangeConsensus {
+        /// First height of the new consensus.
+        height: Height,
+        /// Kind of consensus, as in the genesis document.
+        kind: Name,
+        /// Parameters that differ from their defaults.
+        parameters: List<ConsensusParameter, CONSENSUS_PARAMETER_COUNT_MAX>,
+    },
+}
+
+/// Maximum number of parameters of a consensus; more than any kind has.
+pub const CONSENSUS_PARAMETER_COUNT_MAX: usize = 16;
+
+/// Parameter of a consensus in a proposal.
+#[derive(
+    Clone,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+#[serde(deny_unknown_fields)]
+pub struct ConsensusParameter {
+    /// Key of the parameter in the genesis document.
+    pub name: Name,
+    /// Value in the smallest unit of the parameter.
+    pub value: ParameterValue,
 }
 
 /// Minimum release of the node, from a height on.

@@ -120,10 +120,14 @@ pub enum Domain {
     StorageSeed,
     /// The seed of a storage challenge, expanded to its samples.
     StorageSample,
+    /// A header without its nonce or signature.
+    UnsealedHeader,
+    /// The hash of an unsealed header with a nonce: the work hash of a block.
+    BlockWork,
 }
 
 impl Domain {
-    const ALL: [Self; 46] = [
+    const ALL: [Self; 48] = [
         Self::Address,
         Self::Genesis,
         Self::Parameters,
@@ -170,6 +174,8 @@ impl Domain {
         Self::BidSecret,
         Self::StorageSeed,
         Self::StorageSample,
+        Self::UnsealedHeader,
+        Self::BlockWork,
     ];
 
     /// Returns the context string for BLAKE3 key derivation.
@@ -221,6 +227,8 @@ impl Domain {
             Self::BidSecret => "pyralog 2026-12-26 bid secret v1",
             Self::StorageSeed => "pyralog 2026-12-26 storage seed v1",
             Self::StorageSample => "pyralog 2026-12-26 storage sample v1",
+            Self::UnsealedHeader => "pyralog 2026-12-26 unsealed header v1",
+            Self::BlockWork => "pyralog 2026-12-26 block work v1",
         }
     }
 

@@ -14,6 +14,7 @@
 
 pub mod action;
 pub mod amount;
+pub mod attestation;
 pub mod auction;
 mod basis_points;
 pub mod batch;
@@ -21,6 +22,7 @@ pub mod block;
 pub mod certificate;
 pub mod chain_proof;
 pub mod codec;
+pub mod finality;
 pub mod governance;
 mod hash;
 mod ids;
@@ -30,6 +32,7 @@ mod label;
 pub mod light_block;
 pub mod light_client_attack;
 pub mod merkle;
+pub mod mining;
 mod numbers;
 pub mod receipt;
 pub mod rollup;
@@ -58,8 +61,8 @@ pub use ids::{
 pub use keys::{Address, AddressError, BadSignature, PublicKey, SecretKey, Signature, WeakKey};
 pub use label::Label;
 pub use numbers::{
-    BlockCount, ByteCount, Compute, DurationMs, FailureCode, Height, LeafCount, LeafIndex, Nonce,
-    NumberError, ParameterValue, ProposalId, RollupAccountId, Round, TimestampMs, VotingPower,
-    WorkNonce,
+    BlockCount, ByteCount, Compute, DurationMs, Epoch, Era, FailureCode, HashCount, Height,
+    LeafCount, LeafIndex, Nonce, NumberError, ParameterValue, ProposalId, RollupAccountId, Round,
+    TimestampMs, VotingPower, WorkNonce,
 };
 pub use sign_bytes::SignBytes;

@@ -65,6 +65,18 @@ number!(
     Round(u32)
 );
 number!(
+    /// Number of an epoch of proof of stake, counted from the Unix epoch.
+    Epoch(u64)
+);
+number!(
+    /// Number of earlier changes of the validator set or the consensus.
+    Era(u32)
+);
+number!(
+    /// Expected number of hashes for a proof of work.
+    HashCount(u128)
+);
+number!(
     /// Position of an account in the tree of a rollup.
     RollupAccountId(u32)
 );
@@ -93,7 +105,7 @@ number!(
     ByteCount(u64)
 );
 number!(
-    /// Solution of a proof-of-work puzzle that a transaction may include.
+    /// Solution of a proof of work, for a transaction or a block.
     WorkNonce(u64)
 );
 number!(

@@ -25,6 +25,12 @@ pub(crate) enum Purpose {
     Proposal,
     /// A validator's request to enter another round.
     ViewChange,
+    /// A validator's vote for the leader of a Raft term.
+    LeaderVote,
+    /// A validator's attestation.
+    Attestation,
+    /// The header of a block for a slot.
+    SlotHeader,
     /// A proof of possession of a validator's secret key.
     Possession,
     /// A consensus key's consent to its registration as a validator.
@@ -46,6 +52,9 @@ impl Purpose {
             Self::Vote => b"pyralog vote v1\0",
             Self::Proposal => b"pyralog proposal v1\0",
             Self::ViewChange => b"pyralog view change v1\0",
+            Self::LeaderVote => b"pyralog leader vote v1\0",
+            Self::Attestation => b"pyralog attestation v1\0",
+            Self::SlotHeader => b"pyralog slot header v1\0",
             Self::Possession => b"pyralog validator possession v1\0",
             Self::Registration => b"pyralog validator registration v1\0",
             Self::NodeOfValidator => b"pyralog node of validator v1\0",

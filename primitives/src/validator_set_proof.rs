@@ -10,7 +10,7 @@
 //! After a transition, the next set is the trusted one. A proof omits the transitions that the
 //! second rule does not need, so it grows with the turnover of validators, not with the number of
 //! changes. The light client of `CometBFT` skips in the same way, but by default with a trust level
-//! of one third.
+//! of one third. In a network that starts with Raft, both thresholds are one half.
 //!
 //! Failure model: keys with more than two thirds of the power in *any* set since the trusted one
 //! can forge a proof, also after they have left (long-range attack).
@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::block::Header;
 use crate::certificate::{Certificate, CertificateError};
 use crate::codec::{Canonical, List};
+use crate::finality::{FinalityRule, TrustRoot};
 use crate::ids::GenesisHash;
 use crate::light_block::LightBlock;
 use crate::numbers::Height;
@@ -101,6 +102,7 @@ impl ValidatorSetProof {
     ///
     /// Bare integer: the count and the indexes are positions in a list.
     pub fn build<E>(
+        rule: FinalityRule,
         certificate: &Certificate,
         count: u64,
         history: impl Fn(u64) -> Result<ValidatorSetTransition, E>,
@@ -113,7 +115,7 @@ impl ValidatorSetProof {
         let mut transitions = Vec::new();
         // Index of the transition that the trusted set itself has signed.
         let mut next = 0;
-        while next < count && !has_trusted_quorum(certificate, &validators, &trusted) {
+        while next < count && !has_trusted_quorum(rule, certificate, &validators, &trusted) {
             if transitions.len() == TRANSITION_COUNT_MAX {
                 return Ok(None);
             }
@@ -122,7 +124,12 @@ impl ValidatorSetProof {
             while rejected - accepted > 1 {
                 let middle = accepted.midpoint(rejected);
                 let transition = history(middle)?;
-                if has_trusted_quorum(&transition.certificate, &transition.validators, &trusted) {
+                if has_trusted_quorum(
+                    rule,
+                    &transition.certificate,
+                    &transition.validators,
+                    &trusted,
+                ) {
                     accepted = middle;
                 } else {
                     rejected = middle;
@@ -139,14 +146,14 @@ impl ValidatorSetProof {
         }))
     }
 
-    /// Verifies that a header is final, starting from a trusted set.
-    pub fn verify<'a>(
-        &'a self,
-        genesis: GenesisHash,
-        mut trusted: &'a ValidatorSet,
+    /// Verifies that a header is final, starting from the validators of genesis.
+    pub fn verify(
+        &self,
+        root: &TrustRoot,
         header: &Header,
         certificate: &Certificate,
     ) -> Result<(), ValidatorSetProofError> {
+        let mut trusted = &root.validators;
         let heights = self.transitions.iter().map(|one| one.header.height);
         let later = heights.clone().skip(1).chain([header.height]);
         if let Some((height, _)) = heights.zip(later).find(|(height, later)| height >= later) {
@@ -163,16 +170,17 @@ impl ValidatorSetProof {
                 let height = header.height;
                 return Err(ValidatorSetProofError::Mismatch { height });
             }
-            verify_header(genesis, header, certificate, validators, trusted)?;
+            verify_header(root, header, certificate, validators, trusted)?;
             trusted = next_validators;
         }
-        verify_header(genesis, header, certificate, &self.validators, trusted)
+        verify_header(root, header, certificate, &self.validators, trusted)
     }
 }
 
 /// Verifies that a header belongs to the network, and that the set which it names has signed it.
 pub fn verify_certificate(
     genesis: GenesisHash,
+    rule: FinalityRule,
     header: &Header,
     certificate: &Certificate,
     validators: &ValidatorSet,
@@ -184,19 +192,20 @@ pub fn verify_certificate(
     if !is_consistent {
         return Err(ValidatorSetProofError::Mismatch { height });
     }
-    let verified = certificate.verify(genesis, validators);
+    let verified = certificate.verify(genesis, rule, validators);
     verified.map_err(|error| ValidatorSetProofError::Certificate { height, error })
 }
 
 fn verify_header(
-    genesis: GenesisHash,
+    root: &TrustRoot,
     header: &Header,
     certificate: &Certificate,
     validators: &ValidatorSet,
     trusted: &ValidatorSet,
 ) -> Result<(), ValidatorSetProofError> {
-    verify_certificate(genesis, header, certificate, validators)?;
-    if has_trusted_quorum(certificate, validators, trusted) {
+    let rule = root.rule;
+    verify_certificate(root.genesis, rule, header, certificate, validators)?;
+    if has_trusted_quorum(rule, certificate, validators, trusted) {
         Ok(())
     } else {
         let height = header.height;
@@ -207,9 +216,10 @@ fn verify_header(
 /// Reports whether the signers of a certificate by `validators` are a quorum of `trusted`. Does not
 /// verify their signatures.
 fn has_trusted_quorum(
+    rule: FinalityRule,
     certificate: &Certificate,
     validators: &ValidatorSet,
     trusted: &ValidatorSet,
 ) -> bool {
-    trusted.is_quorum(certificate.signed_power_in(validators, trusted))
+    rule.is_quorum(trusted, certificate.signed_power_in(validators, trusted))
 }

@@ -4,6 +4,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::attestation::Attestation;
 use crate::codec::{Canonical, required_option};
 use crate::ids::{BlockId, GenesisHash};
 use crate::keys::{Address, BadSignature, PublicKey, Signature};
@@ -36,6 +37,8 @@ pub enum VoteKind {
     Precommit,
     /// A [`SignedProposal`]. Never the kind of a vote, but an [`Offence`] may have it.
     Proposal,
+    /// An [`Attestation`]. Never the kind of a vote, but an [`Offence`] may have it.
+    Attestation,
 }
 
 /// Block voted for; `None` is a nil vote: no block in this round.
@@ -134,6 +137,19 @@ impl SignBytes {
         prepared: Option<Prepared>,
     ) -> Self {
         Self::from_fields(Purpose::ViewChange, &(genesis, height, round, prepared))
+    }
+
+    /// Returns the message of a validator's vote for the leader of a Raft term. `entry_term` is the term in
+    /// which the candidate last accepted a block of this height.
+    pub fn leader_vote(
+        genesis: GenesisHash,
+        height: Height,
+        term: Round,
+        candidate: Address,
+        entry_term: Option<Round>,
+    ) -> Self {
+        let fields = (genesis, height, term, candidate, entry_term);
+        Self::from_fields(Purpose::LeaderVote, &fields)
     }
 }
 
@@ -238,13 +254,23 @@ pub enum Evidence {
         /// The other proposal.
         second: SignedProposal,
     },
+    /// Two attestations that are a double vote or a surround vote.
+    ConflictingAttestations {
+        /// The attestation with the smaller encoding.
+        first: Attestation,
+        /// The other attestation.
+        second: Attestation,
+    },
 }
 
 impl Canonical for Evidence {
-    const ENCODED_BYTES_MAX: usize = 1 + 2 * SignedProposal::ENCODED_BYTES_MAX;
+    const ENCODED_BYTES_MAX: usize = 1 + 2 * Attestation::ENCODED_BYTES_MAX;
 }
 
-const _: () = assert!(Vote::ENCODED_BYTES_MAX <= SignedProposal::ENCODED_BYTES_MAX);
+const _: () = {
+    assert!(Vote::ENCODED_BYTES_MAX <= Attestation::ENCODED_BYTES_MAX);
+    assert!(SignedProposal::ENCODED_BYTES_MAX <= Attestation::ENCODED_BYTES_MAX);
+};
 
 /// Equivocation: two conflicting votes or proposals for the same height, round and kind.
 #[derive(
@@ -266,9 +292,9 @@ const _: () = assert!(Vote::ENCODED_BYTES_MAX <= SignedProposal::ENCODED_BYTES_M
 pub struct Offence {
     /// Address of the validator.
     pub validator: Address,
-    /// Height of the votes.
+    /// Height of the votes; of the lower target, for attestations.
     pub height: Height,
-    /// Round of the votes.
+    /// Round of the votes; 0 for attestations.
     pub round: Round,
     /// Kind of the votes.
     pub kind: VoteKind,
@@ -335,6 +361,12 @@ impl Evidence {
         Self::DoubleProposal { first, second }
     }
 
+    /// Creates evidence from two conflicting attestations in any order.
+    pub fn conflicting_attestations(one: Attestation, other: Attestation) -> Self {
+        let (first, second) = sort_pair(one, other);
+        Self::ConflictingAttestations { first, second }
+    }
+
     /// Returns the address of the accused validator.
     pub fn accused(&self) -> Address {
         self.offence().validator
@@ -346,6 +378,12 @@ impl Evidence {
         match self {
             Self::DoubleVote { first, .. } => Offence::of_vote(first),
             Self::DoubleProposal { first, .. } => Offence::of_proposal(first),
+            Self::ConflictingAttestations { first, second } => Offence {
+                validator: first.validator,
+                height: first.link.target.height.min(second.link.target.height),
+                round: Round::FIRST,
+                kind: VoteKind::Attestation,
+            },
         }
     }
 
@@ -370,6 +408,11 @@ impl Evidence {
                     second,
                     is_same_position && content(first) != content(second),
                 )?;
+                first.verify(genesis, key)?;
+                second.verify(genesis, key)?;
+            }
+            Self::ConflictingAttestations { first, second } => {
+                check_pair(first, second, first.link.conflicts_with(&second.link))?;
                 first.verify(genesis, key)?;
                 second.verify(genesis, key)?;
             }

@@ -60,6 +60,7 @@ export async function listActions(node, account) {
     [propose({ treasury_spend: { to: address, amount: 1_000_000n * TOKEN } }), "treasury_too_low"],
     [propose({ upgrade: { release: "1.2.3", height: 1_000_000n } })],
     [propose("cancel_upgrade"), "no_upgrade"],
+    [propose({ change_consensus: { height: 1_000_000n, kind: "pow", parameters: [] } }), "unsupported_consensus"],
     [propose({ add_member: { registration, power: 1n } }), "unsupported_action"],
     [propose({ remove_member: { validator } }), "unsupported_action"],
     [propose({ replace_member: { validator, registration } }), "unsupported_action"],

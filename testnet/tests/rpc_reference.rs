@@ -51,12 +51,14 @@ const SECTIONS: [(&str, &str); 7] = [
 ];
 
 /// Fields whose values depend on time, randomness or the machine.
-const VARYING_FIELDS: [&str; 13] = [
+const VARYING_FIELDS: [&str; 15] = [
     "base_fee",
     "block",
+    "confirmations",
     "connection_count_max",
     "cursor",
     "fee_paid",
+    "head_height",
     "height",
     "id",
     "oldest",
@@ -220,7 +222,9 @@ impl Reference {
                 json!({"transactions": transactions.map(|one| Hex(one.clone()))})
             }
             "pyralog_simulateTransaction" => json!({"body": Hex(self.next_payment.body.clone())}),
-            "pyralog_transactionStatus" | "pyralog_receipt" => json!({"transaction": payment}),
+            "pyralog_transactionStatus" | "pyralog_receipt" | "pyralog_confirmations" => {
+                json!({"transaction": payment})
+            }
             "pyralog_waitTransaction" => {
                 json!({"transaction": payment, "timeout": TIMEOUT, "wait_for": "provable"})
             }
@@ -271,7 +275,13 @@ impl Reference {
         // These need the response to an earlier request or an application, or return a long document.
         if method.starts_with("pyralog_unsubscribe")
             || method.starts_with("rpc.")
-            || matches!(method, "pyralog_submitWork" | "pyralog_abciQuery")
+            || matches!(
+                method,
+                "pyralog_submitWork"
+                    | "pyralog_abciQuery"
+                    | "pyralog_miningJob"
+                    | "pyralog_submitNonce"
+            )
         {
             return String::new();
         }
@@ -343,6 +353,8 @@ fn field_table(method: &str) -> String {
         "pyralog_block" => &[("", "BlockView")],
         "pyralog_receipts" => &[("[].", "Receipt")],
         "pyralog_receipt" => &[("", "ReceiptView")],
+        "pyralog_confirmations" => &[("", "ConfirmationsView")],
+        "pyralog_miningJob" => &[("", "MiningJobView")],
         "pyralog_account" => &[("", "AccountView")],
         "pyralog_state" => &[("", "StateView")],
         "pyralog_entries" => &[("", "EntriesView"), ("entries[].", "EntryView")],

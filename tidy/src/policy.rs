@@ -97,6 +97,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("consensus/files", Files, &[Primitives, Lock, Disk]),
     ("consensus/guard", Guard, &[Primitives, Consensus, Disk]),
     ("consensus/wal", Engine, &[Primitives, Disk]),
+    (
+        "consensus/forks",
+        Engine,
+        &[Primitives, Genesis, Consensus, Guard, Disk],
+    ),
     ("consensus/council", TestSupport, &[Primitives, Consensus]),
     (
         "consensus/sim",

@@ -4,6 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use pyralog_genesis::{Genesis, MembershipParameters, format_period, format_time};
+use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::light_block::LightBlock;
 use pyralog_primitives::text::excerpt;
 use pyralog_primitives::validator_set_proof::{ValidatorSetProofError, verify_certificate};
@@ -64,6 +66,11 @@ pub struct Options {
     /// Time for which a header stays trusted. `None` if the validators never change: then trust does not
     /// expire, and the client rejects any other set.
     pub trusting_period: Option<DurationMs>,
+    /// Rule for certificates. The client follows validators, so it refuses proof of work.
+    pub finality: FinalityRule,
+    /// Set if the network uses proof of stake. Elsewhere, forgers could sign attestations instead of votes,
+    /// for which nobody can slash them.
+    pub accepts_attestations: bool,
     /// Threshold for skipping.
     pub trust_level: TrustLevel,
     /// Maximum time by which a header may be ahead of the client's clock.
@@ -76,6 +83,19 @@ pub struct Options {
 /// Reason why a light block is not trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
+    /// The network uses proof of work.
+    #[error(
+        "a light client follows validators, and proof of work has none; run a full node, or verify single proofs with `pyralog light verify`"
+    )]
+    NoValidators,
+    /// The certificate has attestations, which the options do not allow.
+    #[error(
+        "height {height} is certified by attestations; if you know that the network has changed to proof of stake, pass --accept-attestations"
+    )]
+    UnexpectedAttestations {
+        /// Height of the header.
+        height: Height,
+    },
     /// The trusted state is too old. The user must get a new checkpoint.
     #[error(
         "trust in height {height} has expired: its time is {}, and the trusting period is {}; its \
@@ -161,6 +181,8 @@ impl Options {
         let drift = genesis.parameters().time_drift_max.get() + CLIENT_CLOCK_DRIFT.get();
         Self {
             trusting_period,
+            finality: genesis.consensus().finality_rule(),
+            accepts_attestations: genesis.consensus().kind().has_attestations(),
             trust_level: TrustLevel::OneThird,
             clock_drift: DurationMs::new(drift),
             has_block_history: genesis.membership().is_some(),
@@ -191,7 +213,8 @@ impl TrustedState {
             let found = state.block;
             return Err(VerifyError::CheckpointMismatch { expected, found });
         }
-        verify_contents(genesis, block)?;
+        // The checkpoint vouches for the block, so the certificate of a recovery is enough.
+        verify_contents(genesis, FinalityRule::Majority, block)?;
         Ok(state)
     }
 
@@ -241,8 +264,14 @@ pub fn verify_step(
     options: &Options,
     now: TimestampMs,
 ) -> Result<(), VerifyError> {
+    if let FinalityRule::Work { .. } = options.finality {
+        return Err(VerifyError::NoValidators);
+    }
     trusted.check_not_expired(options, now)?;
     let (height, time) = (block.header.height, block.header.time);
+    if matches!(block.certificate, Certificate::Attested { .. }) && !options.accepts_attestations {
+        return Err(VerifyError::UnexpectedAttestations { height });
+    }
     if height <= trusted.height || time <= trusted.time {
         let trusted = trusted.height;
         return Err(VerifyError::NotAfter { height, trusted });
@@ -250,7 +279,7 @@ pub fn verify_step(
     if time.get() >= now.get().saturating_add(options.clock_drift.get()) {
         return Err(VerifyError::FromFuture { height, time });
     }
-    verify_contents(trusted.genesis, block)?;
+    verify_contents(trusted.genesis, options.finality, block)?;
     let set = &trusted.next_validators;
     if options.trusting_period.is_none()
         && (block.validators != *set || block.next_validators != *set)
@@ -267,7 +296,7 @@ pub fn verify_step(
     let is_enough = match options.trust_level {
         // Cannot overflow: three times the total power of a set fits.
         TrustLevel::OneThird => 3 * signed.get() > set.total_power().get(),
-        TrustLevel::TwoThirds => set.is_quorum(signed),
+        TrustLevel::TwoThirds => options.finality.is_quorum(set, signed),
     };
     is_enough
         .then_some(())
@@ -275,13 +304,17 @@ pub fn verify_step(
 }
 
 /// Verifies that the parts of a light block belong together.
-fn verify_contents(genesis: GenesisHash, block: &LightBlock) -> Result<(), ValidatorSetProofError> {
+fn verify_contents(
+    genesis: GenesisHash,
+    rule: FinalityRule,
+    block: &LightBlock,
+) -> Result<(), ValidatorSetProofError> {
     let header = &block.header;
     if block.next_validators.root() != header.next_validators_root {
         let height = header.height;
         return Err(ValidatorSetProofError::Mismatch { height });
     }
-    verify_certificate(genesis, header, &block.certificate, &block.validators)
+    verify_certificate(genesis, rule, header, &block.certificate, &block.validators)
 }
 
 impl fmt::Display for Checkpoint {

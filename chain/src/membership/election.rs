@@ -86,15 +86,22 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         Ok(records)
     }
 
-    /// Moves the validator sets on by one height.
-    pub(super) fn advance_validator_sets(&mut self, is_epoch_end: bool) -> StateResult<(), R> {
-        let sets = &*self.rules.validators;
-        let is_due = is_epoch_end
-            || self.state.is_written(&StateKey::Candidates)
+    /// Reports whether the candidates have changed so that the election cannot wait for the end of the epoch.
+    /// `may_be_overdue` is set if earlier blocks may have skipped it.
+    pub(super) fn is_election_urgent(&mut self, may_be_overdue: bool) -> StateResult<bool, R> {
+        let next = &self.rules.validators.next;
+        Ok(
+            (may_be_overdue || self.state.is_written(&StateKey::Candidates))
                 && (self.stake_parameters().is_none()
-                    // A full list must not keep anyone out until the epoch ends.
-|| self.candidates()?.0.len() == CANDIDATE_COUNT_MAX
-                    || self.candidates_in(&sets.next)?.len() < sets.next.count());
+                // A full list must not keep anyone out until the epoch ends.
+                || self.candidates()?.0.len() == CANDIDATE_COUNT_MAX
+                || self.candidates_in(next)?.len() < next.count()),
+        )
+    }
+
+    /// Moves the validator sets on by one height, with an election if one is due.
+    pub(super) fn advance_validator_sets(&mut self, is_due: bool) -> StateResult<(), R> {
+        let sets = &*self.rules.validators;
         let elected = if is_due { self.elect()? } else { None };
         let advanced = sets.advance(elected);
         if advanced != *sets {

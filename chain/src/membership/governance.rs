@@ -210,6 +210,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         if let Some(upgrade) = config.scheduled_upgrade.take_if(is_reached) {
             config.active_upgrade = Some(upgrade);
         }
+        config.consensus.advance(self.height);
         if config != *self.rules.config {
             self.state.put(StateKey::Config, &config);
         }
@@ -321,6 +322,15 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
                     .scheduled_upgrade
                     .take()
                     .ok_or(ActionError::NoUpgrade)?;
+            }
+            ProposalContent::ChangeConsensus {
+                height,
+                ref kind,
+                ref parameters,
+            } => {
+                config
+                    .consensus
+                    .schedule(self.height, height, kind.as_str(), parameters)?;
             }
             ProposalContent::AddMember {
                 ref registration,

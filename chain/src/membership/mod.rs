@@ -81,10 +81,10 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
         })
     }
 
-    /// Applies the parent certificate of a block.
+    /// Applies the parent certificate of a block. A mined block has no proposer.
     pub(crate) fn begin_block(
         &mut self,
-        proposer: Address,
+        proposer: Option<Address>,
         certificate: &Certificate,
     ) -> StateResult<(), R> {
         match self.stake_parameters() {
@@ -93,16 +93,19 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
         }
     }
 
+    /// Pays the tips of a block to the validator that has proposed it.
+    pub(crate) fn pay_proposer(&mut self, proposer: Address, tips: Amount) -> StateResult<(), R> {
+        match self.stake_parameters() {
+            Some(parameters) => self.pay_reward(parameters, proposer, tips),
+            None if tips > Amount::ZERO => self.credit(self.validator(proposer)?.operator, tips),
+            None => Ok(()),
+        }
+    }
+
     /// Ends a block. `burned_fees` is the total of all blocks.
-    pub(crate) fn end_block(
-        &mut self,
-        proposer: Address,
-        tips: Amount,
-        burned_fees: Amount,
-    ) -> StateResult<(), R> {
+    pub(crate) fn end_block(&mut self, burned_fees: Amount, is_mined: bool) -> StateResult<(), R> {
         let mut is_epoch_end = false;
         if let Some(parameters) = self.stake_parameters() {
-            self.pay_reward(parameters, proposer, tips)?;
             self.sweep_unbondings(parameters)?;
             self.complete_unbondings(parameters)?;
             is_epoch_end = self
@@ -116,12 +119,13 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
             } else if is_epoch_end {
                 self.mint_rewards(parameters, burned_fees)?;
             }
-        } else if tips > Amount::ZERO {
-            let operator = self.validator(proposer)?.operator;
-            self.credit(operator, tips)?;
         }
         self.advance_proposals()?;
-        self.advance_validator_sets(is_epoch_end)
+        // A new set needs the signatures of the old one, which is absent during a fallback.
+        let has_fallback = self.rules.config.consensus.current.work_rule().is_some();
+        let is_due = !(has_fallback && is_mined)
+            && (is_epoch_end || self.is_election_urgent(has_fallback)?);
+        self.advance_validator_sets(is_due)
     }
 
     /// Returns the parameters of staking; `None` in a consortium.

@@ -47,6 +47,19 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         }
     }
 
+    /// Mints the reward of a mined block, and pays it to the miner together with the tips.
+    pub(crate) fn pay_miner(
+        &mut self,
+        miner: Address,
+        tips: Amount,
+        reward: Amount,
+        burned_fees: Amount,
+    ) -> StateResult<(), R> {
+        let minted = reward.min(subtract(SUPPLY_MAX, self.economy()?.supply(burned_fees)));
+        self.update_economy(|economy| economy.issued = add(economy.issued, minted))?;
+        self.credit(miner, add(tips, minted))
+    }
+
     /// Adjusts the inflation, and mints the rewards of the epoch that ends with this block.
     pub(super) fn mint_rewards(
         &mut self,

@@ -4,7 +4,7 @@
 //! recently, as in Namada: the fraction is `9 × share²`, from `double_sign_slash_min` to 100%.
 //! Downtime is counted in fixed windows.
 
-use pyralog_genesis::StakeParameters;
+use pyralog_genesis::{ConsensusKind, StakeParameters};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::light_client_attack::LightClientAttack;
 use pyralog_primitives::receipt::Event;
@@ -170,14 +170,17 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
     }
 
     /// Counts the validators that are missing from the parent certificate, and jails those that
-    /// have missed too much.
+    /// have missed too much. After a recovery, it jails all that are missing.
     pub(super) fn track_downtime(
         &mut self,
         parameters: &StakeParameters,
-        proposer: Address,
+        proposer: Option<Address>,
         certificate: &Certificate,
     ) -> StateResult<(), R> {
-        let Certificate::Quorum { signers, .. } = certificate else {
+        // Under Raft, followers never propose, so a distant one could not prove that it is online.
+        let is_raft =
+            self.rules.config.consensus.at(certificate.height()).kind() == ConsensusKind::Raft;
+        let Some(signers) = certificate.signers().filter(|_| !is_raft) else {
             return Ok(());
         };
         let window_blocks = parameters.downtime_window_blocks.get();
@@ -188,11 +191,13 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             BasisPoints::MAX.get(),
         );
         let voters = &self.rules.validators.last;
+        let is_recovery = matches!(certificate, Certificate::Attested { .. })
+            && !voters.is_quorum(signers.power(voters));
         let absent = voters.indexes().filter(|index| !signers.contains(*index));
         for member in absent.filter_map(|index| voters.get(index)) {
             let validator = member.key.address();
             let mut record = self.validator(validator)?;
-            if validator == proposer || record.status != ValidatorStatus::Candidate {
+            if Some(validator) == proposer || record.status != ValidatorStatus::Candidate {
                 continue;
             }
             let before = record.missed_at(self.height, parameters).get();
@@ -200,8 +205,14 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             // The rotation gives the validator a turn to propose within this many heights.
             let turn_gap =
                 4 * u128::from(voters.total_power().get()) / u128::from(member.power.get());
-            if u128::from(record.missed.get()) > allowed.max(turn_gap) {
-                let slashed = parameters.downtime_slash.of(record.stake);
+            let is_down = u128::from(record.missed.get()) > allowed.max(turn_gap);
+            if is_down || is_recovery {
+                // The proposer of a recovery can leave out signatures, so those alone cost no stake.
+                let slashed = if is_down {
+                    parameters.downtime_slash.of(record.stake)
+                } else {
+                    Amount::ZERO
+                };
                 record.stake = subtract(record.stake, slashed);
                 record.missed = BlockCount::new(0);
                 self.burn(slashed)?;
@@ -212,8 +223,10 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         }
         // A certificate needs only the fastest quorum, so it may always lack a distant validator.
         // Proposing a block proves that the validator is online.
-        let mut record = self.validator(proposer)?;
-        if record.missed.get() > 0 {
+        let record = proposer
+            .map(|proposer| self.validator(proposer))
+            .transpose()?;
+        if let Some(mut record) = record.filter(|record| record.missed.get() > 0) {
             record.missed = BlockCount::new(0);
             self.put_validator(&record);
         }

@@ -387,7 +387,7 @@ fn set_parent_certificate(block: &mut Block, certificate: Certificate) {
 fn votes_of(evidence: &mut Evidence) -> (&mut Vote, &mut Vote) {
     match evidence {
         Evidence::DoubleVote { first, second } => (first, second),
-        Evidence::DoubleProposal { .. } => unreachable!("it was made of votes"),
+        _ => unreachable!("it was made of votes"),
     }
 }
 

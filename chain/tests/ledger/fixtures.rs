@@ -11,6 +11,7 @@ use pyralog_genesis::{
     ValidatorName,
 };
 use pyralog_primitives::action::Action;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::state::StateKey;
@@ -142,6 +143,7 @@ pub(crate) fn certify(genesis: &Genesis, height: Height, block: BlockId) -> Cert
 pub(crate) fn draft(genesis: &Genesis, parent: BlockId, height: Height) -> BlockDraft {
     let certificate = (parent != BlockId::ZERO).then(|| certify(genesis, height, parent));
     BlockDraft {
+        seal: Seal::Empty,
         time: TimestampMs::new(0),
         proposer: address(200),
         parent_certificate: certificate,

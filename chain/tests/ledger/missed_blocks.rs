@@ -132,7 +132,7 @@ fn missed_blocks_and_their_absence_are_provable() {
             provable.header().clone(),
             provable.certificate().clone(),
         );
-        let proven = file.verify(genesis.hash(), &genesis.validator_set());
+        let proven = file.verify(&genesis.trust_root());
         assert_eq!(proven, Ok(Height::new(2)));
     }
 }

@@ -29,7 +29,7 @@ fn states_receipts_events_and_entries_of_random_chains_are_provable() {
         Parameters::default(),
     );
     let (mut ledger, memory) = new_ledger(&genesis, ByteCount::new(1 << 30));
-    let validators = genesis.validator_set();
+    let root = genesis.trust_root();
     let mut rng = ChaCha8Rng::seed_from_u64(5);
     let mut model = Model::new(&genesis);
     let mut parent = BlockId::ZERO;
@@ -60,7 +60,7 @@ fn states_receipts_events_and_entries_of_random_chains_are_provable() {
                 provable.header().clone(),
                 provable.certificate().clone(),
             );
-            file.verify(genesis.hash(), &validators)
+            file.verify(&root)
         };
         let at = provable.height();
         assert_eq!(at.get() + 1, height.get());

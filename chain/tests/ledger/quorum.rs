@@ -3,6 +3,7 @@
 use pyralog_chain::{Application, BlockDraft, Ledger};
 use pyralog_genesis::{Consensus, ConsensusKind, Genesis, Parameters};
 use pyralog_primitives::block::Block;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
@@ -82,6 +83,7 @@ pub(crate) fn certify(
 /// Returns the input of the first validator for a block.
 pub(crate) fn draft(parent_certificate: Option<Certificate>) -> BlockDraft {
     BlockDraft {
+        seal: Seal::Empty,
         time: TimestampMs::new(0),
         proposer: voter(0),
         parent_certificate,

@@ -1,7 +1,9 @@
 //! Tests of the order in which transactions are selected for a block.
 
 use pyralog_chain::ChainConfig;
+use pyralog_chain::ConsensusSchedule;
 use pyralog_chain::mempool::{PoolTransaction, SKIPPED_SENDER_COUNT_MAX, Standing, work_puzzle};
+use pyralog_genesis::{Consensus, ConsensusKind};
 use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
 use pyralog_primitives::{Amount, Nonce, WorkNonce};
 use pyralog_work::{Progress, Search, StepCount};
@@ -179,6 +181,7 @@ fn sender_beyond_the_rate_limit_leaves_the_block_to_others() {
         membership: Some(Membership::new(MembershipParameters::Members(parameters))),
         scheduled_upgrade: None,
         active_upgrade: None,
+        consensus: ConsensusSchedule::new(Consensus::with_defaults(ConsensusKind::Pbft)),
     });
     let [first, second, _] =
         [0, 1, 2].map(|nonce| must_admit(&mut pool, &ledger, draft(1, nonce).tip(9_000)));

@@ -97,7 +97,7 @@ pub(crate) struct NewGenesis {
     /// Consensus engine of the network
     #[arg(long, value_parser = enum_parser(ConsensusKind::ALL, ConsensusKind::as_str), default_value = "tendermint", value_name = "KIND")]
     pub(crate) consensus: ConsensusKind,
-    /// Let the validators change: by vote of the members, or by stake [default: fixed validators]
+    /// Let the validators change: by vote of the members, or by stake [default: stake under proof of stake, else fixed validators]
     #[arg(long, value_parser = enum_parser(MembershipKind::ALL, MembershipKind::as_str), value_name = "KIND")]
     pub(crate) membership: Option<MembershipKind>,
     /// Genesis time, such as 2026-11-21T00:00:00Z [default: now]

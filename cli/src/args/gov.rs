@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
+use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::governance::{Release, Title, VoteOption};
 use pyralog_primitives::{Amount, Height, ProposalId, VotingPower};
@@ -107,6 +108,27 @@ Examples:
 Examples:
   pyralog gov propose cancel-upgrade --title 'Postpone 1.4' --from alice")]
     CancelUpgrade(ProposalOptions),
+    /// Propose to change the consensus from a height on; nodes switch while they run
+    #[command(after_help = "\
+Choose a height that is more than 128 blocks after the voting period and the
+timelock. Parameters that you do not set get their defaults. No network can
+change to solo or pow, and only a Raft network to raft.
+
+Examples:
+  pyralog gov propose consensus pos 900000 --set slot_duration=1s \\
+      --title 'Move to proof of stake' --from alice")]
+    Consensus {
+        /// New consensus
+        #[arg(value_parser = enum_parser(ConsensusKind::ALL, ConsensusKind::as_str))]
+        kind: ConsensusKind,
+        /// Its first height
+        height: Height,
+        /// Set a parameter as in the genesis document; can be repeated
+        #[arg(long, value_name = "KEY=VALUE", value_parser = parse_assignment)]
+        set: Vec<(Name, String)>,
+        #[command(flatten)]
+        proposal: ProposalOptions,
+    },
     /// Propose a new member of a consortium
     #[command(after_help = "\
 Examples:
@@ -196,4 +218,10 @@ pub(crate) struct ProposalOptions {
     pub(crate) title: Title,
     #[command(flatten)]
     pub(crate) sending: SendOptions,
+}
+
+fn parse_assignment(text: &str) -> Result<(Name, String), String> {
+    let (name, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
+    let name = name.parse::<Name>().map_err(|error| error.to_string())?;
+    Ok((name, value.to_owned()))
 }

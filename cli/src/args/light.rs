@@ -27,6 +27,9 @@ pub(crate) struct TrustOptions {
     /// Part of the trusted voting power that must have signed a header
     #[arg(long, value_name = "LEVEL", default_value = "1/3")]
     pub(crate) trust_level: TrustLevel,
+    /// Follow a network that governance has changed to proof of stake
+    #[arg(long)]
+    pub(crate) accept_attestations: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]

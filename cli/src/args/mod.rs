@@ -3,6 +3,7 @@
 mod auction;
 mod audit;
 mod cluster;
+mod consensus;
 mod db;
 mod events;
 mod evidence;
@@ -37,6 +38,7 @@ pub(crate) use cluster::{
     AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
     RemoveMember, Role,
 };
+pub(crate) use consensus::ConsensusCommand;
 pub(crate) use db::{AuthMethod, CopyDatabase, DatabaseDir, DbCommand, ServeDatabase};
 pub(crate) use events::{FollowEvents, WaitApi};
 pub(crate) use evidence::EvidenceCommand;
@@ -139,6 +141,9 @@ pub(crate) enum Command {
     /// Create and validate genesis documents
     #[command(subcommand)]
     Genesis(GenesisCommand),
+    /// Explain the consensus of a network
+    #[command(subcommand)]
+    Consensus(ConsensusCommand),
     /// Send transactions and show their status
     #[command(subcommand)]
     Tx(TxCommand),

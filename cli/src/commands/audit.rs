@@ -174,7 +174,7 @@ fn stored_anchors(
         };
         next = LeafCount::new(last.count.get() + 1);
         for (stored, proof) in &anchors {
-            match Anchor::verify(proof, genesis.hash(), &genesis.validator_set()) {
+            match Anchor::verify(proof, &genesis.trust_root()) {
                 Ok(anchor) if anchor.journal == *journal => verified.push(anchor),
                 Ok(anchor) => problems.push(format!(
                     "the anchor of the first {} records is in the journal {}, not in {journal}",
@@ -214,7 +214,7 @@ pub(super) fn request_anchor(
         Err(NodeError::Rpc(error)) if error.kind == RpcErrorKind::NotCommitted => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    match Anchor::verify(&proof, genesis.hash(), &genesis.validator_set()) {
+    match Anchor::verify(&proof, &genesis.trust_root()) {
         Ok(anchor) if anchor.journal == *journal => {
             let peaks = Anchor::read_peaks(&proof).ok_or(CliError::ProofMismatch)?;
             Ok(Some(AnchoredLog { anchor, peaks }))

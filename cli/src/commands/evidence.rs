@@ -127,6 +127,7 @@ fn verify(file: &Path, genesis_file: &Path, console: &Console) -> Result<(), Cli
         VoteKind::Prevote => "prevotes",
         VoteKind::Precommit => "precommits",
         VoteKind::Proposal => "proposals",
+        VoteKind::Attestation => "attestations",
     };
     let initial = genesis
         .validators()

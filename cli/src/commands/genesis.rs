@@ -4,7 +4,9 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use pyralog_genesis::document::{NewDocument, new_document};
-use pyralog_genesis::{Genesis, GenesisError, GenesisErrors, Line, parse_time};
+use pyralog_genesis::{
+    ConsensusKind, Genesis, GenesisError, GenesisErrors, Line, MembershipKind, parse_time,
+};
 use pyralog_primitives::{GenesisHash, TimestampMs};
 use serde::Serialize;
 
@@ -40,7 +42,11 @@ pub(super) fn new(args: &NewGenesis, console: &Console) -> Result<(), CliError> 
         staged.publish_new()?;
     }
     let shown = path.display();
-    let next = match args.membership {
+    if args.consensus == ConsensusKind::Pow {
+        console.info(format_args!("wrote {shown}. Mine it with:\n  pyralog-node --genesis {shown} --mine 1 --mine-to ADDRESS"));
+        return Ok(console.print("", &view)?);
+    }
+    let next = match membership(args) {
         None => format!("add-validator {shown} --name NAME --key KEY --stake TOKENS"),
         Some(_) => format!("collect {shown} FILE…    # files from `pyralog genesis gentx`"),
     };
@@ -48,6 +54,14 @@ pub(super) fn new(args: &NewGenesis, console: &Console) -> Result<(), CliError> 
         "wrote {shown}. The document needs at least one validator:\n  pyralog genesis {next}"
     ));
     Ok(console.print("", &view)?)
+}
+
+/// Returns the membership; proof of stake has staking by default.
+fn membership(args: &NewGenesis) -> Option<MembershipKind> {
+    args.membership.or(args
+        .consensus
+        .has_attestations()
+        .then_some(MembershipKind::Stake))
 }
 
 fn build_document(args: &NewGenesis) -> Result<String, CliError> {
@@ -59,7 +73,7 @@ fn build_document(args: &NewGenesis) -> Result<String, CliError> {
         chain_id: args.chain_id.clone(),
         time,
         consensus: args.consensus,
-        membership: args.membership,
+        membership: membership(args),
     }))
 }
 

@@ -3,16 +3,19 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use pyralog_chain::ActionError;
 use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalStatus};
+use pyralog_chain::{ActionError, ConsensusChange};
 use pyralog_console::{Console, Row, format_rows};
-use pyralog_genesis::{MembershipKind, format_time};
+use pyralog_genesis::{Consensus, ConsensusKind, MembershipKind, format_time};
 use pyralog_primitives::action::{Action, Name};
-use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Upgrade};
+use pyralog_primitives::codec::List;
+use pyralog_primitives::governance::{
+    ConsensusParameter, GovernanceAction, ProposalContent, Upgrade,
+};
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{Relation, StatementId};
-use pyralog_primitives::{Amount, ParameterValue, ProposalId};
+use pyralog_primitives::{Amount, Height, ParameterValue, ProposalId};
 use pyralog_zk::groth16::KeyHash;
 use serde_json::json;
 
@@ -89,6 +92,12 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
                 proposal,
             )
         }
+        ProposeCommand::Consensus {
+            kind,
+            height,
+            set,
+            proposal,
+        } => (consensus_change(*kind, *height, set)?, proposal),
         ProposeCommand::AddMember {
             registration,
             power,
@@ -198,6 +207,57 @@ fn check_parameter(
     })
 }
 
+/// Parses and checks the parameters of a consensus.
+fn consensus_change(
+    kind: ConsensusKind,
+    height: Height,
+    set: &[(Name, String)],
+) -> Result<ProposalContent, CliError> {
+    let error = |name: &Name, problem| CliError::ConsensusParameter {
+        kind,
+        name: name.clone(),
+        problem: Box::new(problem),
+    };
+    let mut parameters: List<ConsensusParameter, _> = List::default();
+    for (name, text) in set {
+        let value = kind
+            .parse_parameter(name.as_str(), text)
+            .map_err(|problem| error(name, problem))?;
+        parameters.retain(|earlier| earlier.name != *name);
+        let added = parameters.push(ConsensusParameter {
+            name: name.clone(),
+            value,
+        });
+        added.expect("the list has room for each parameter of a kind");
+    }
+    if let (Err(problem), Some((name, _))) =
+        (Consensus::with_parameters(kind, &parameters), set.last())
+    {
+        return Err(error(name, problem));
+    }
+    let kind = kind
+        .as_str()
+        .parse()
+        .expect("the name of a kind is a valid name");
+    Ok(ProposalContent::ChangeConsensus {
+        height,
+        kind,
+        parameters,
+    })
+}
+
+fn consensus_rows(name: &'static str, change: &ConsensusChange) -> Vec<Row> {
+    let kind = change.consensus.kind();
+    let parameters = change
+        .consensus
+        .parameters()
+        .map(|(key, value)| ("", format!("  {key}={value}")));
+    [(name, format!("{kind} from height {}", change.height))]
+        .into_iter()
+        .chain(parameters)
+        .collect()
+}
+
 fn check_treasury(amount: Amount, context: &Context<'_>) -> Result<(), CliError> {
     let Economy { treasury, .. } =
         MembershipState::open(context)?.require(StateKey::Economy, "the treasury")?;
@@ -260,6 +320,26 @@ fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
             vec![("pays", format!("{amount} tokens to {to}"))]
         }
         ProposalContent::Upgrade(upgrade) => vec![("requires", upgrade_text(*upgrade))],
+        ProposalContent::ChangeConsensus {
+            height,
+            kind,
+            parameters,
+        } => {
+            let known = ConsensusKind::from_name(kind.as_str());
+            match known.and_then(|kind| Consensus::with_parameters(kind, parameters).ok()) {
+                Some(consensus) => consensus_rows(
+                    "changes to",
+                    &ConsensusChange {
+                        height: *height,
+                        consensus,
+                    },
+                ),
+                None => vec![(
+                    "changes to",
+                    format!("{kind} from height {height}, which this release does not know"),
+                )],
+            }
+        }
         ProposalContent::CancelUpgrade => vec![("cancels", "the scheduled upgrade".to_owned())],
         ProposalContent::AddMember {
             registration,
@@ -362,6 +442,20 @@ fn show_parameters(context: &Context<'_>) -> Result<(), CliError> {
         upgrades
             .into_iter()
             .filter_map(|(name, upgrade)| Some((name, upgrade_text(upgrade?)))),
+    );
+    let schedule = &config.consensus;
+    rows.extend(consensus_rows(
+        "consensus",
+        &ConsensusChange {
+            height: schedule.since,
+            consensus: schedule.current,
+        },
+    ));
+    rows.extend(
+        schedule
+            .scheduled
+            .iter()
+            .flat_map(|change| consensus_rows("scheduled consensus", change)),
     );
     Ok(context.console.print(&format_rows(&rows), &config)?)
 }

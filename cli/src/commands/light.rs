@@ -3,9 +3,11 @@
 use std::fmt;
 
 use pyralog_genesis::{Genesis, format_time};
+use pyralog_primitives::HashCount;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, TimestampMs, VotingPower};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
@@ -39,6 +41,40 @@ struct ProvedView<'a> {
     signed_by: Vec<SignerView<'a>>,
     power: VotingPower,
     power_total: VotingPower,
+    /// Present under proof of work, where nobody signs.
+    #[serde(flatten)]
+    work: Option<WorkView>,
+}
+
+/// Work that confirms a header.
+#[derive(Clone, Copy, Serialize)]
+pub(super) struct WorkView {
+    confirmations: usize,
+    /// Expected number of hashes.
+    work: HashCount,
+}
+
+impl WorkView {
+    /// Returns the work of a valid certificate, unless validators have signed it.
+    pub(super) fn of(certificate: &Certificate) -> Option<Self> {
+        matches!(certificate, Certificate::Work { .. }).then(|| Self {
+            confirmations: certificate.descendants().len(),
+            work: certificate.work(),
+        })
+    }
+
+    pub(super) fn rows(self) -> [Row; 2] {
+        [
+            ("confirmations", self.confirmations.to_string()),
+            (
+                "work",
+                format!(
+                    "about {} hashes; anyone can forge the proof with as many",
+                    self.work
+                ),
+            ),
+        ]
+    }
 }
 
 /// Header that commits to the claim.
@@ -185,7 +221,7 @@ fn verify_proof(
     let proof = ChainProof::decode(bytes)
         .map_err(|problem| ProofFileError::from_decode_error(file.to_owned(), bytes, problem))?;
     let height = proof
-        .verify(genesis.hash(), &genesis.validator_set())
+        .verify(&genesis.trust_root())
         .map_err(|problem| ProofFileError::from_proof_error(file.to_owned(), problem))?;
     Ok((proof, height))
 }
@@ -214,6 +250,7 @@ fn proved_view<'a>(proof: &ChainProof, height: Height, genesis: &'a Genesis) -> 
         power: VotingPower::new(signed_by.iter().map(|signer| signer.power.get()).sum()),
         signed_by,
         power_total: set.total_power(),
+        work: WorkView::of(&proof.certificate),
     }
 }
 
@@ -223,7 +260,10 @@ fn signer_views<'a>(
     set: &ValidatorSet,
     genesis: &'a Genesis,
 ) -> Vec<SignerView<'a>> {
-    let signers = certificate.signatures(set).into_iter().flatten();
+    let signers = certificate
+        .signatures(FinalityRule::Majority, set)
+        .into_iter()
+        .flatten();
     let members = signers.filter_map(|(key, _)| set.member(&key.address()));
     let view = |member: &Validator| {
         let mut all = genesis.validators().iter();
@@ -254,8 +294,11 @@ fn proof_text(claim: &Claim, view: &ProvedView<'_>) -> String {
             format!("height {}, {}", header.height, header.block),
         ),
         ("time", format_time(header.time)),
-        ("power signed", format!("{signed} of {total}")),
     ];
+    match view.work {
+        Some(work) => by.extend(work.rows()),
+        None => by.push(("power signed", format!("{signed} of {total}"))),
+    }
     let signers = view.signed_by.iter();
     by.extend(signers.map(|signer| ("signed by", signer.to_string())));
     rows.extend(by);

@@ -4,6 +4,7 @@ pub(crate) mod auction;
 mod audit;
 mod claim;
 mod cluster;
+mod consensus;
 mod db;
 mod document_digest;
 mod events;
@@ -45,7 +46,8 @@ use clap::CommandFactory;
 use clap_complete::Shell;
 
 use crate::args::{
-    Args, Command, DemoCommand, GenesisCommand, KeysCommand, LightCommand, ProofCommand,
+    Args, Command, ConsensusCommand, DemoCommand, GenesisCommand, KeysCommand, LightCommand,
+    ProofCommand,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -62,6 +64,9 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
     match &args.command {
         Command::Keys(verb) => return run_keys(verb, &context.keyring()?, console),
         Command::Genesis(verb) => run_genesis(verb, context)?,
+        Command::Consensus(ConsensusCommand::Explain { genesis }) => {
+            consensus::explain(genesis, console)?
+        }
         Command::Tx(verb) => transactions::run(verb, context)?,
         Command::Query(verb) => queries::run(verb, context)?,
         Command::Events(args) => events::subscribe(args, context)?,

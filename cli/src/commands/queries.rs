@@ -356,6 +356,20 @@ fn block_text(view: &BlockView) -> String {
         Certificate::Quorum {
             round, signatures, ..
         } => format!("signed by {} validators in round {round}", signatures.len()),
+        Certificate::Attested { quorum, .. } => {
+            format!(
+                "attested by {} validators in epoch {}",
+                quorum.signatures.len(),
+                quorum.link.target.epoch
+            )
+        }
+        Certificate::Work { descendants, .. } => {
+            format!(
+                "{} blocks on top, with work of about {} hashes",
+                descendants.len(),
+                view.certificate.work()
+            )
+        }
     };
     let mut rows: Vec<Row> = vec![
         ("block", view.id.to_string()),

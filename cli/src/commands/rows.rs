@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use pyralog_console::format_rows;
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::{decode_hex, encode_hex};
@@ -12,6 +13,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::runtime;
 
+use super::light::WorkView;
 use super::proofs::write_file;
 use crate::args::ProveRow;
 use crate::context::Context;
@@ -200,11 +202,19 @@ pub(super) fn verify(
         file: file.to_owned(),
         problem,
     })?;
-    let row = proof.verify(genesis.hash(), &genesis.validator_set());
+    let row = proof.verify(&genesis.trust_root());
     let row =
         row.map_err(|problem| ProofFileError::from_row_proof_error(file.to_owned(), problem))?;
     let view = RowView::new(&row, genesis);
-    Ok((text(&row, &view), view))
+    let mut text = text(&row, &view);
+    let certificates = proof.anchors.iter().map(|anchor| &anchor.certificate);
+    if let Some(work) = certificates
+        .min_by_key(|certificate| certificate.work())
+        .and_then(WorkView::of)
+    {
+        text.extend(["\n", &format_rows(&work.rows())]);
+    }
+    Ok((text, view))
 }
 
 fn operation(version: &ProvedVersion<'_>) -> &'static str {

@@ -230,12 +230,10 @@ fn fetch_pool(
     }
     let timeout = "30s".parse().expect("it is a duration");
     let proof = proofs::fetch(node, &Subject::State { key: key.clone() }, timeout, context)?;
-    let height = proof
-        .verify(genesis.hash(), &genesis.validator_set())
-        .map_err(|problem| {
-            let source = "the response of the node".to_owned();
-            CliError::Proof(ProofFileError::from_proof_error(source, problem))
-        })?;
+    let height = proof.verify(&genesis.trust_root()).map_err(|problem| {
+        let source = "the response of the node".to_owned();
+        CliError::Proof(ProofFileError::from_proof_error(source, problem))
+    })?;
     let block_time = UNIX_EPOCH + Duration::from_millis(proof.header.time.get());
     let age = SystemTime::now()
         .duration_since(block_time)

@@ -71,15 +71,22 @@ fn status_text(node: &NodeClient, status: &NodeStatus) -> String {
     } else {
         "in sync"
     };
+    let height = match status.head_height.since(status.height) {
+        Some(count) if count.get() > 0 => {
+            format!("{}, and {count} more that are not final", status.height)
+        }
+        _ => status.height.to_string(),
+    };
     format_table(&[
         ("node", node.url()),
         ("version", &sanitize(&status.version)),
         ("chain id", &sanitize(&status.chain_id)),
         ("genesis", &status.genesis),
         ("consensus", &sanitize(&status.consensus)),
+        ("final when", &sanitize(&status.finality)),
         ("state", &state),
         ("peers", &status.peers),
-        ("height", &status.height),
+        ("height", &height),
         ("block", &status.block),
         ("time", &format_time(status.time)),
         ("state root", &status.state_root),

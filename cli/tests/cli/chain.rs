@@ -75,6 +75,8 @@ impl Chain {
     /// Returns the status of a node of this network.
     pub(crate) fn status(&self) -> NodeStatus {
         NodeStatus {
+            finality: "the only validator has signed".to_owned(),
+            head_height: Height::new(0),
             version: "0.1.0".to_owned(),
             chain_id: self.genesis.chain_id().to_string(),
             genesis: self.genesis.hash(),

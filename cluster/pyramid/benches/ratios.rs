@@ -20,6 +20,7 @@ use futures::executor::block_on;
 use futures::future::join_all;
 use pyralog_measure::{Clock, Comparison, compare, compare_by};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{
     Hash, Height, LeafCount, LeafIndex, Round, SecretKey, SignBytes, TimestampMs,
@@ -429,7 +430,7 @@ fn compare_proofs() {
         &claim,
         || {
             let proof = RowProof::decode(&proof).expect("it was encoded above");
-            let row = proof.verify(Chain::genesis(), &validators);
+            let row = proof.verify(&TrustRoot::byzantine(Chain::genesis(), &validators));
             row.expect("it is valid").versions.len()
         },
         || key.public_key().verify(&message, &signature),

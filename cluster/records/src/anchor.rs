@@ -6,10 +6,10 @@
 use pyralog_primitives::action::{Name, Writers};
 use pyralog_primitives::chain_proof::{ChainProof, ChainProofError, Claim};
 use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::merkle::{MerkleRoot, Peaks};
 use pyralog_primitives::state::{JournalState, StateKey};
-use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{Address, GenesisHash, Hash, Height, LeafCount, TimestampMs};
+use pyralog_primitives::{Address, Hash, Height, LeafCount, TimestampMs};
 
 /// Length of the cluster id in the name of its journal.
 const CLUSTER_DIGITS: usize = 32;
@@ -52,12 +52,8 @@ impl Anchor {
     }
 
     /// Verifies a proof of the journal's state for a network.
-    pub fn verify(
-        proof: &ChainProof,
-        genesis: GenesisHash,
-        validators: &ValidatorSet,
-    ) -> Result<Self, AnchorError> {
-        proof.verify(genesis, validators)?;
+    pub fn verify(proof: &ChainProof, root: &TrustRoot) -> Result<Self, AnchorError> {
+        proof.verify(root)?;
         Self::read(proof).ok_or(AnchorError::NotAJournal)
     }
 

@@ -21,9 +21,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::{BoundError, Bytes, Canonical, List};
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::merkle::{InclusionProof, MerkleError, MerkleRoot};
-use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{Domain, GenesisHash, Hash, LeafCount, LeafIndex, TimestampMs};
+use pyralog_primitives::{Domain, Hash, LeafCount, LeafIndex, TimestampMs};
 
 use crate::anchor::{Anchor, AnchorError};
 use crate::disclosure::{DisclosedField, DisclosedRecord, DisclosedValue, DisclosedValues};
@@ -231,14 +231,10 @@ impl RowProof {
         bytes.starts_with(&MAGIC[..6])
     }
 
-    /// Verifies the file for a network, given its validators.
-    pub fn verify(
-        &self,
-        genesis: GenesisHash,
-        validators: &ValidatorSet,
-    ) -> Result<ProvedRow<'_>, RowProofError> {
+    /// Verifies the file for a network.
+    pub fn verify(&self, root: &TrustRoot) -> Result<ProvedRow<'_>, RowProofError> {
         let anchors = self.anchors.iter();
-        let anchors = anchors.map(|anchor| Anchor::verify(anchor, genesis, validators));
+        let anchors = anchors.map(|anchor| Anchor::verify(anchor, root));
         let anchors: Vec<Anchor> = anchors.collect::<Result<_, _>>()?;
         let is_ascending = anchors.is_sorted_by(|a, b| a.count < b.count && a.journal == b.journal);
         let schemas: Vec<SchemaHash> = self.schemas.iter().map(Schema::hash).collect();

@@ -8,6 +8,7 @@ use pyralog_consensus::{
     Tick, Timer, Turn, Verdict, proposer,
 };
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::vote::{Evidence, VoteKind};
 use pyralog_primitives::{
@@ -51,6 +52,10 @@ pub struct Council<E> {
     new_engine: fn(Option<Address>) -> E,
     /// The validator set.
     pub validators: Arc<ValidatorSet>,
+    /// The rule that certificates must meet.
+    pub rule: FinalityRule,
+    /// The proposer of the previous block.
+    pub parent_proposer: Option<Address>,
     in_flight: VecDeque<(usize, usize, Message)>,
     /// The blocks that were built, each with the index of its builder.
     pub built_blocks: Vec<(usize, BlockId)>,
@@ -127,6 +132,8 @@ impl<E: Engine> Council<E> {
             ),
             seats: keys.into_iter().map(seat).collect(),
             new_engine: make,
+            rule: FinalityRule::Supermajority,
+            parent_proposer: None,
             in_flight: VecDeque::new(),
             built_blocks: Vec::new(),
             invalid_blocks: Vec::new(),
@@ -149,6 +156,7 @@ impl<E: Engine> Council<E> {
         Start {
             height: HEIGHT,
             validators: Arc::clone(&self.validators),
+            parent_proposer: self.parent_proposer,
             parent_has_transactions: false,
             has_pending_transactions: true,
             records: Vec::new(),
@@ -272,7 +280,7 @@ impl<E: Engine> Council<E> {
             }
             Effect::Finalize { certificate } => {
                 assert!(seat.decision.is_none(), "validator {at} decided twice");
-                let verified = certificate.verify(GENESIS, &self.validators);
+                let verified = certificate.verify(GENESIS, self.rule, &self.validators);
                 assert_eq!(
                     verified,
                     Ok(()),

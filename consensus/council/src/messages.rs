@@ -1,6 +1,8 @@
 //! Signed messages of validators, independent of their engines.
 
-use pyralog_consensus::{Engine, Justification, Message, Proposal, QuorumCertificate, ViewChange};
+use pyralog_consensus::{
+    Engine, Justification, LeaderVote, Message, Proposal, QuorumCertificate, ViewChange,
+};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::vote::{Prepared, SignedProposal, Vote, VoteKind, VotedValue};
 use pyralog_primitives::{BlockId, Height, Round, SignBytes};
@@ -71,6 +73,20 @@ impl<E: Engine> Council<E> {
             validator: self.address(at),
             signature: self.seats[at].key.sign(&bytes),
         }
+    }
+
+    /// Signs the request of a Raft candidate for votes.
+    pub fn vote_request(&self, at: usize, term: u32, entry_term: Option<Round>) -> Message {
+        let (height, term, candidate) = (HEIGHT, Round::new(term), self.address(at));
+        let bytes = SignBytes::leader_vote(GENESIS, height, term, candidate, entry_term);
+        Message::LeaderVote(LeaderVote {
+            height,
+            term,
+            candidate,
+            entry_term,
+            validator: candidate,
+            signature: self.seats[at].key.sign(&bytes),
+        })
     }
 
     /// Returns a quorum certificate of the prevotes of these validators for a block.

@@ -66,6 +66,9 @@ pub enum OpenError {
 /// Kind of damage to a guard file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
+    /// The file of the last attestation has a wrong checksum.
+    #[error("the record of the last attestation is corrupt")]
+    Attestation,
     /// The file was truncated to zero bytes.
     #[error("the file is empty")]
     EmptyFile,

@@ -44,6 +44,7 @@
 //! This is the *minimal* strategy of EIP-3076: storing only the watermark refuses some
 //! harmless signatures at old heights, which no engine requests.
 
+mod attestations;
 mod error;
 mod guard;
 mod interchange;
@@ -52,6 +53,7 @@ mod position;
 mod record;
 mod signed;
 
+pub use attestations::{ATTESTATIONS_FILE_EXTENSION, AttestationGuard};
 pub use error::{Damage, GuardError, ImportError, InterchangeError, OpenError};
 pub use guard::{Guard, OpenReport};
 pub use interchange::{

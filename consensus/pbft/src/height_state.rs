@@ -148,6 +148,8 @@ impl HeightState {
                             self.resume_proposal(value);
                         }
                     }
+                    // This engine does not sign these statements.
+                    Statement::LeaderVote { .. } => {}
                 }
             }
             Record::Prepared(proof) => self.prepared = Some(proof),
@@ -334,6 +336,7 @@ impl HeightState {
                 validator,
                 signature,
             })),
+            Statement::LeaderVote { .. } => None,
         };
         let Some(message) = message else {
             return;
@@ -353,7 +356,7 @@ impl HeightState {
                 quorum_certificate: proof,
             } => self.on_view_change::<R>(wish, proof, effects),
             // Messages of another engine.
-            Message::Polka(_) | Message::RoundCertificate(_) => {}
+            Message::Polka(_) | Message::RoundCertificate(_) | Message::LeaderVote(_) => {}
         }
     }
 
@@ -397,7 +400,7 @@ impl HeightState {
                 quorum_certificate: proof,
             } => self.on_view_change::<R>(wish, proof, effects),
             // Messages of another engine.
-            Message::Polka(_) | Message::RoundCertificate(_) => {}
+            Message::Polka(_) | Message::RoundCertificate(_) | Message::LeaderVote(_) => {}
         }
     }
 

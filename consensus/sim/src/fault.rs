@@ -52,6 +52,8 @@ pub(crate) enum Action {
         in_write: bool,
         tear: TornWrite,
     },
+    /// The process crashes and never restarts.
+    Stop { who: ProcessId, tear: TornWrite },
     /// The next sync fails, and the process exits.
     FailSync {
         who: ProcessId,
@@ -78,6 +80,8 @@ pub(crate) enum Filter {
     All,
     /// Messages needed to prepare a block: proposals, prevotes and view changes.
     Preparations,
+    /// Proposals only.
+    Proposals,
     /// Messages needed to decide: precommits and finalized blocks.
     Decisions,
 }
@@ -123,6 +127,7 @@ impl Filter {
                 step,
                 MessageKind::ViewChange | MessageKind::Proposal | MessageKind::Prevote
             ),
+            Self::Proposals => matches!(step, MessageKind::Proposal),
             Self::Decisions => matches!(step, MessageKind::Precommit | MessageKind::FinalBlock),
         }
     }
@@ -164,7 +169,7 @@ impl Fault {
             Action::Cut { .. } => FaultKind::Cut,
             Action::Partition { .. } => FaultKind::Partition,
             Action::Crash { in_write, .. } if *in_write => FaultKind::TornWrite,
-            Action::Crash { .. } => FaultKind::Crash,
+            Action::Crash { .. } | Action::Stop { .. } => FaultKind::Crash,
             Action::FailSync { .. } => FaultKind::FailedSync,
             Action::SlowDisk { .. } => FaultKind::SlowDisk,
             Action::Pause { .. } => FaultKind::Pause,
@@ -179,6 +184,7 @@ impl fmt::Display for Fault {
         write!(f, "{:>3}: {:<22} ", self.index, self.kind())?;
         match &self.action {
             Action::Misbehave { who, .. } => return write!(f, "{who}, all the time"),
+            Action::Stop { .. } => write!(f, "from {} on, ", self.from)?,
             Action::Crash { .. } | Action::FailSync { .. } => {
                 write!(f, "{} to {}, ", self.from, self.until)?;
             }
@@ -197,7 +203,9 @@ impl fmt::Display for Fault {
             } => {
                 write!(f, "{groups} groups, drawn again every {shift}")
             }
-            Action::Crash { who, tear, .. } => write!(f, "{who}, unsynced bytes: {tear:?}"),
+            Action::Crash { who, tear, .. } | Action::Stop { who, tear } => {
+                write!(f, "{who}, unsynced bytes: {tear:?}")
+            }
             Action::FailSync { who, file, tear } => {
                 write!(f, "{who}, {file:?}, unsynced bytes: {tear:?}")
             }

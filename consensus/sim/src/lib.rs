@@ -27,7 +27,8 @@
 //! Every process may crash, lose unsynced data, pause, or have a wrong clock. Links may fail
 //! in any way for a while. Signatures cannot be forged, and disks retain synced data. With
 //! more twins or Byzantine validators, honest validators may disagree; then the simulator
-//! checks that the faulty ones can be identified.
+//! checks that the faulty ones can be identified. A protocol whose quorum is a majority has no
+//! Byzantine validators; instead, less than half of the voting power may stop permanently.
 
 mod block;
 mod bugs;

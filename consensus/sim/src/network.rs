@@ -84,6 +84,7 @@ pub(crate) struct MessageInfo {
 /// Kind of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum MessageKind {
+    /// View change, or vote for a leader.
     ViewChange,
     Proposal,
     Prevote,

@@ -96,7 +96,7 @@ impl Packet {
             Payload::Message { heard, .. } => {
                 let message = heard.message();
                 let step = match message {
-                    Message::ViewChange { .. } => MessageKind::ViewChange,
+                    Message::ViewChange { .. } | Message::LeaderVote(_) => MessageKind::ViewChange,
                     Message::Proposal(_) => MessageKind::Proposal,
                     Message::Vote(vote) if vote.kind == VoteKind::Prevote => MessageKind::Prevote,
                     Message::Vote(_) => MessageKind::Precommit,
@@ -165,7 +165,7 @@ impl fmt::Display for MessageText<'_> {
                 let kind = match vote.kind {
                     VoteKind::Prevote => "prevote",
                     VoteKind::Precommit => "precommit",
-                    VoteKind::Proposal | VoteKind::Solo => "invalid vote",
+                    VoteKind::Proposal | VoteKind::Solo | VoteKind::Attestation => "invalid vote",
                 };
                 write!(f, "{kind} h{height} r{round} {}", format_value(vote.value))
             }
@@ -187,6 +187,16 @@ impl fmt::Display for MessageText<'_> {
             }
             Message::RoundCertificate(over) => {
                 write!(f, "h{height} r{round} {:?}", over.end)
+            }
+            Message::LeaderVote(vote) => {
+                let kind = if vote.candidate == vote.validator {
+                    "vote request"
+                } else {
+                    "leader vote"
+                };
+                write!(f, "{kind} h{height} r{round} for {}", vote.candidate)?;
+                vote.entry_term
+                    .map_or(Ok(()), |term| write!(f, ", entry of r{term}"))
             }
         }
     }

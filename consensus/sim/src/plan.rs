@@ -1,5 +1,6 @@
 //! Generation of all faults and delays from the seed, before the run starts.
 
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{BlockCount, Round};
 
 use crate::byzantine::Misconduct;
@@ -18,6 +19,9 @@ const FAULT_COUNT: (u64, u64) = (3, 12);
 /// Minimum and maximum duration of a fault. Too low: faults have no effect. Too high: they stop
 /// all progress.
 const FAULT_MILLIS: (u64, u64) = (100, 4_000);
+/// Maximum number of outages, in which several processes crash at once. Too low: some process
+/// always remembers the state that the others lose. Too high: validators only restart.
+const OUTAGE_COUNT_MAX: u64 = 3;
 /// Number of heights between changes of the validator set, in runs with rare changes.
 const EPOCH_HEIGHTS: BlockCount = BlockCount::new(4);
 /// Duration of the script in runs with twins.
@@ -88,10 +92,10 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn draw(options: &Options) -> Self {
+    pub(crate) fn draw(options: &Options, rule: FinalityRule) -> Self {
         let mut rng = Rng::new(options.seed, Stream::Plan);
         match options.scenario {
-            Scenario::Chaos => Self::chaos(options, &mut rng),
+            Scenario::Chaos => Self::chaos(options, rule, &mut rng),
             Scenario::Twins { twins } => {
                 let mut validators: Vec<usize> = (0..options.validators).collect();
                 rng.shuffle(&mut validators);
@@ -105,11 +109,12 @@ impl Plan {
                             validators: 0,
                             ..options.clone()
                         },
+                        rule,
                         &mut rng,
                     )
                 }
             }
-            Scenario::Fork { byzantine } => Self::fork(options, byzantine, &mut rng),
+            Scenario::Fork { byzantine } => Self::fork(options, rule, byzantine, &mut rng),
             Scenario::NoFaults { delay, crashed } => Self {
                 faults_end: Moment::default(),
                 faults: Vec::new(),
@@ -134,12 +139,12 @@ impl Plan {
 
     /// Generates Byzantine validators with common or individual strategies, and a partition of
     /// the honest validators into two groups.
-    fn fork(options: &Options, byzantine: usize, rng: &mut Rng) -> Self {
+    fn fork(options: &Options, rule: FinalityRule, byzantine: usize, rng: &mut Rng) -> Self {
         let nobody = Options {
             validators: 0,
             ..options.clone()
         };
-        let plan = Self::chaos(&nobody, rng);
+        let plan = Self::chaos(&nobody, rule, rng);
         let mut validators: Vec<usize> = (0..options.validators).collect();
         rng.shuffle(&mut validators);
         let honest = validators.split_off(byzantine.min(options.validators));
@@ -178,7 +183,7 @@ impl Plan {
         }
     }
 
-    fn chaos(options: &Options, rng: &mut Rng) -> Self {
+    fn chaos(options: &Options, rule: FinalityRule, rng: &mut Rng) -> Self {
         let (first, last) = FAULT_PHASE_SECONDS;
         let safety = Moment::new(rng.between(first * 1_000_000, last * 1_000_000));
         let pace = draw_latencies(rng);
@@ -195,6 +200,7 @@ impl Plan {
                 count: options.validators,
                 faults_end: safety,
                 is_guarded,
+                is_crash_only: rule == FinalityRule::Majority,
             };
             faults = drawer.draw(rng);
         }
@@ -219,6 +225,19 @@ impl Plan {
             Action::Misbehave { who, misconduct } => Some((*who, *misconduct)),
             _ => None,
         })
+    }
+
+    /// Returns the processes that stop permanently during the run.
+    pub(crate) fn stopped(&self) -> impl Iterator<Item = ProcessId> + '_ {
+        self.faults.iter().filter_map(|fault| match fault.action {
+            Action::Stop { who, .. } => Some(who),
+            _ => None,
+        })
+    }
+
+    /// Reports whether a process is still down after the faults have ended.
+    pub(crate) fn stays_down(&self, who: ProcessId) -> bool {
+        self.crashed.contains(who) || self.stopped().any(|stopped| stopped == who)
     }
 }
 
@@ -285,12 +304,14 @@ struct FaultGenerator {
     count: usize,
     faults_end: Moment,
     is_guarded: bool,
+    /// Set if the protocol tolerates no Byzantine validators.
+    is_crash_only: bool,
 }
 
 impl FaultGenerator {
     fn draw(&self, rng: &mut Rng) -> Vec<Fault> {
         let mut actions = Vec::new();
-        if self.count > 1 {
+        if self.count > 1 && !self.is_crash_only {
             self.draw_misconduct(rng, &mut actions);
         }
         for _ in 0..rng.between(FAULT_COUNT.0, FAULT_COUNT.1) {
@@ -314,7 +335,71 @@ impl FaultGenerator {
                 action,
             });
         }
+        if self.is_crash_only {
+            self.draw_lost_proposals(rng, &mut faults);
+            self.draw_outages(rng, &mut faults);
+            self.draw_stops(rng, &mut faults);
+        }
         faults
+    }
+
+    /// With two of five seeds, draws the loss of many proposals and decisions for the whole
+    /// phase. Then validators hold different blocks of different rounds while one of them is
+    /// already final, as in figure 8 of the Raft paper.
+    fn draw_lost_proposals(&self, rng: &mut Rng, faults: &mut Vec<Fault>) {
+        if !rng.chance(40) {
+            return;
+        }
+        for filter in [Filter::Proposals, Filter::Decisions] {
+            let percent = rng.between(40, 70);
+            faults.push(Fault {
+                index: faults.len(),
+                from: Moment::default(),
+                until: self.faults_end,
+                action: Action::PersistentLoss { filter, percent },
+            });
+        }
+    }
+
+    /// Draws outages, in each of which most processes crash at the same moment.
+    fn draw_outages(&self, rng: &mut Rng, faults: &mut Vec<Fault>) {
+        for _ in 0..rng.between(0, OUTAGE_COUNT_MAX) {
+            let from = Moment::new(rng.below(self.faults_end.get()));
+            for who in (0..self.count).map(ProcessId::new) {
+                if rng.chance(25) {
+                    continue;
+                }
+                let length = Span::from_millis(rng.between(FAULT_MILLIS.0, 1_000));
+                faults.push(Fault {
+                    index: faults.len(),
+                    from,
+                    until: from.after(length).min(self.faults_end),
+                    action: Action::Crash {
+                        who,
+                        in_write: rng.chance(25),
+                        tear: draw_torn_write(rng),
+                    },
+                });
+            }
+        }
+    }
+
+    /// Draws the processes that stop permanently: fewer than half of all.
+    fn draw_stops(&self, rng: &mut Rng, faults: &mut Vec<Fault>) {
+        let mut validators: Vec<usize> = (0..self.count).collect();
+        rng.shuffle(&mut validators);
+        validators.truncate(rng.index(self.count.div_ceil(2)));
+        for who in validators.into_iter().map(ProcessId::new) {
+            faults.push(Fault {
+                index: faults.len(),
+                from: Moment::new(rng.below(self.faults_end.get())),
+                until: self.faults_end,
+                action: Action::Stop {
+                    who,
+                    tear: draw_torn_write(rng),
+                },
+            });
+        }
     }
 
     /// Draws the Byzantine validators, at most as many as the protocol tolerates, with up to three

@@ -134,7 +134,7 @@ impl<'a, P: Protocol> Simulation<'a, P> {
             at,
             disagreement: world.disagreement.take().map(Box::new),
             replay_command: self.replay_command(options),
-            faults: Plan::draw(options).faults,
+            faults: Plan::draw(options, self.protocol.finality_rule()).faults,
         })
     }
 

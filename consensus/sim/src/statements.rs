@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pyralog_consensus::{Justification, Message, QuorumCertificate, Statement};
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::VoteKind;
-use pyralog_primitives::{Address, Height, Round};
+use pyralog_primitives::{Address, Height};
 
 /// Signed statements of all validators at one height.
 ///
@@ -45,6 +46,7 @@ impl Statements {
                     self.add_quorum(proof, validators);
                 }
             }
+            Message::LeaderVote(vote) => self.add(vote.validator, vote.statement()),
             Message::Polka(polka) => self.add_quorum(polka, validators),
             Message::RoundCertificate(over) => {
                 for vote in over.votes.iter() {
@@ -76,7 +78,12 @@ impl Statements {
     }
 
     /// Adds the precommits of a valid certificate.
-    pub(crate) fn add_certificate(&mut self, certificate: &Certificate, validators: &ValidatorSet) {
+    pub(crate) fn add_certificate(
+        &mut self,
+        certificate: &Certificate,
+        rule: FinalityRule,
+        validators: &ValidatorSet,
+    ) {
         let Certificate::Quorum {
             height,
             round,
@@ -92,7 +99,11 @@ impl Statements {
             round: *round,
             value: Some(*value),
         };
-        for (key, _) in certificate.signatures(validators).into_iter().flatten() {
+        for (key, _) in certificate
+            .signatures(rule, validators)
+            .into_iter()
+            .flatten()
+        {
             self.add(key.address(), statement);
         }
     }
@@ -108,14 +119,6 @@ impl Statements {
         who: &Address,
     ) -> impl Iterator<Item = &'a Statement> + Clone + use<'a> {
         self.by_signer.get(who).into_iter().flatten()
-    }
-}
-
-/// Returns the round of a certificate.
-pub(crate) fn round_of(certificate: &Certificate) -> Round {
-    match certificate {
-        Certificate::Quorum { round, .. } => *round,
-        Certificate::Solo { .. } => Round::FIRST,
     }
 }
 

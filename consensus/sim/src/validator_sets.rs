@@ -4,11 +4,13 @@
 //! heights, or at every height: validators join, leave, and change their voting power.
 //!
 //! Invariant: faulty validators have less than a third of the voting power of each set. In
-//! fork scenarios they have between one and two thirds.
+//! fork scenarios they have between one and two thirds. If a majority is a quorum, the faulty
+//! validators are those that stop permanently, and they have less than half.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{BlockCount, Height, VotingPower};
 
@@ -30,6 +32,7 @@ pub(crate) struct ValidatorSets {
     all: Vec<Validator>,
     faulty: Vec<bool>,
     epoch_length: Option<BlockCount>,
+    rule: FinalityRule,
     is_fork: bool,
     cache: BTreeMap<u64, Arc<ValidatorSet>>,
 }
@@ -50,9 +53,15 @@ impl ValidatorSets {
             all: (0..keyring.count()).map(member).collect(),
             faulty,
             epoch_length,
+            rule: FinalityRule::Supermajority,
             is_fork: false,
             cache: BTreeMap::new(),
         }
+    }
+
+    /// Limits the power of faulty validators to the share that this rule tolerates.
+    pub(crate) fn with_rule(self, rule: FinalityRule) -> Self {
+        Self { rule, ..self }
     }
 
     /// If `is_fork`, gives faulty validators at least a third of the power.
@@ -108,6 +117,8 @@ impl ValidatorSets {
             }
             let is_fit = if self.is_fork {
                 (total..=2 * total).contains(&(faulty * 3))
+            } else if self.rule == FinalityRule::Majority {
+                faulty * 2 < total
             } else {
                 faulty * 3 < total
             };

@@ -69,7 +69,7 @@ impl Admission {
             // The core stores one of each per round, and discards the others after one
             // look.
             Message::Polka(_) | Message::RoundCertificate(_) => return true,
-            Message::ViewChange { .. } => return false,
+            Message::ViewChange { .. } | Message::LeaderVote(_) => return false,
         };
         if round < first_admitted_round(current) || round.get() > last {
             return false;

@@ -64,7 +64,7 @@ pub(crate) fn to_malachite_vote(vote: &Vote) -> Option<MalachiteVote> {
     let kind = match vote.kind {
         VoteKind::Prevote => VoteType::Prevote,
         VoteKind::Precommit => VoteType::Precommit,
-        VoteKind::Solo | VoteKind::Proposal => return None,
+        VoteKind::Solo | VoteKind::Proposal | VoteKind::Attestation => return None,
     };
     let message = context::Vote {
         kind,

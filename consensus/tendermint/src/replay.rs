@@ -205,8 +205,8 @@ pub(crate) fn input_of(message: &Message, validators: &ValidatorSet) -> Option<I
             let over = convert::to_malachite_round_certificate(over);
             Some(Input::RoundCertificate(over))
         }
-        // This message belongs to another engine.
-        Message::ViewChange { .. } => None,
+        // These messages belong to other engines.
+        Message::ViewChange { .. } | Message::LeaderVote(_) => None,
     }
 }
 

@@ -6,6 +6,7 @@ use pyralog_consensus::{
 };
 use pyralog_primitives::certificate::CertificateError;
 use pyralog_primitives::codec::{Canonical, List};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::{Vote, VoteKind};
 use pyralog_primitives::{BadSignature, GenesisHash, Hash, Height, Round};
 
@@ -219,11 +220,23 @@ fn round_certificate_needs_enough_votes_of_one_round() {
 #[test]
 fn certificate_verification_needs_valid_precommits() {
     let good = quorum_certificate(VoteKind::Precommit, &[1, 2, 4]).into_final();
-    let verified = verify_certificate(good.clone(), GENESIS, &validators(), &Ed25519);
+    let verified = verify_certificate(
+        good.clone(),
+        GENESIS,
+        FinalityRule::Supermajority,
+        &validators(),
+        &Ed25519,
+    );
     assert_eq!(verified.map(Verified::into_inner), Ok(good));
     // Prevotes do not finalize a block.
     let prevotes = quorum_certificate(VoteKind::Prevote, &[1, 2, 4]).into_final();
-    let verified = verify_certificate(prevotes, GENESIS, &validators(), &Ed25519);
+    let verified = verify_certificate(
+        prevotes,
+        GENESIS,
+        FinalityRule::Supermajority,
+        &validators(),
+        &Ed25519,
+    );
     assert!(matches!(
         verified,
         Err(CertificateError::BadSignature(BadSignature { .. }))

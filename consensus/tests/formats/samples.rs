@@ -1,8 +1,8 @@
 //! Sample messages and records of four validators.
 
 use pyralog_consensus::{
-    Justification, Message, Proposal, QuorumCertificate, Record, RoundCertificate, RoundEnd,
-    Statement, Step, ViewChange,
+    Justification, LeaderVote, Message, Proposal, QuorumCertificate, Record, RoundCertificate,
+    RoundEnd, Statement, Step, ViewChange,
 };
 use pyralog_primitives::codec::List;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
@@ -123,7 +123,20 @@ pub(crate) fn round_certificate() -> Message {
     })
 }
 
-pub(crate) fn messages() -> [(&'static str, Message); 5] {
+pub(crate) fn leader_vote(seed: u8) -> LeaderVote {
+    let (candidate, entry_term) = (key(2).public_key().address(), Some(Round::FIRST));
+    let bytes = SignBytes::leader_vote(GENESIS, HEIGHT, ROUND, candidate, entry_term);
+    LeaderVote {
+        height: HEIGHT,
+        term: ROUND,
+        candidate,
+        entry_term,
+        validator: key(seed).public_key().address(),
+        signature: key(seed).sign(&bytes),
+    }
+}
+
+pub(crate) fn messages() -> [(&'static str, Message); 6] {
     let prevote = vote(3, VoteKind::Prevote, ROUND, VALUE);
     let polka = quorum_certificate(VoteKind::Prevote, &[1, 2, 3]);
     [
@@ -132,10 +145,11 @@ pub(crate) fn messages() -> [(&'static str, Message); 5] {
         ("message/view_change", view_change()),
         ("message/polka", Message::Polka(polka)),
         ("message/round_over", round_certificate()),
+        ("message/leader_vote", Message::LeaderVote(leader_vote(1))),
     ]
 }
 
-pub(crate) fn records() -> [(&'static str, Record); 6] {
+pub(crate) fn records() -> [(&'static str, Record); 7] {
     let intent = signed_view_change(1, None).statement();
     let prepared = quorum_certificate(VoteKind::Prevote, &[1, 2, 3]);
     let judged = Record::Checked {
@@ -154,5 +168,9 @@ pub(crate) fn records() -> [(&'static str, Record); 6] {
         ("record/heard", Record::Received(view_change())),
         ("record/judged", judged),
         ("record/elapsed", elapsed),
+        (
+            "record/leader_vote",
+            Record::Intent(leader_vote(1).statement()),
+        ),
     ]
 }

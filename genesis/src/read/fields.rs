@@ -49,17 +49,6 @@ keys! {
     BOOTSTRAP: "bootstrap" = "bootstrap = [\"KEY@203.0.113.7:26656\"]";
 }
 
-/// Planned consensus kinds without an implementation.
-const PLANNED_KINDS: [&str; 7] = [
-    "pos",
-    "pow",
-    "raft",
-    "gossip",
-    "pow-pos",
-    "pos-pow-fallback",
-    "zoned",
-];
-
 /// Reads all readable fields. Returns `None` if the document has another format version,
 /// because its keys may have another meaning.
 pub(crate) fn read_draft(
@@ -155,16 +144,13 @@ fn read_consensus(root: &Section<'_>, report: &mut ErrorCollector<'_>) -> Option
 }
 
 fn parse_kind(text: &str) -> Result<ConsensusKind, Problem> {
-    if let Some(kind) = PLANNED_KINDS.into_iter().find(|planned| *planned == text) {
-        return Err(Problem::PlannedKind { kind });
+    if text == "gossip" {
+        return Err(Problem::GossipKind);
     }
     if ["snark-rollup", "stark-rollup"].contains(&text) {
         return Err(Problem::RollupKind);
     }
-    let mut kinds = ConsensusKind::ALL.into_iter();
-    kinds
-        .find(|kind| kind.as_str() == text)
-        .ok_or(Problem::UnknownKind)
+    ConsensusKind::from_name(text).ok_or(Problem::UnknownKind)
 }
 
 fn read_parameters(

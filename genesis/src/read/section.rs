@@ -192,10 +192,13 @@ pub(crate) fn read_number(unit: Unit, value: &DeValue<'_>) -> Result<u128, Probl
         Unit::Period => "\"2d\"",
         Unit::Tokens => "\"1000.5\"",
         Unit::Percent => "\"5%\"",
+        Unit::Choice(_) => "a name in quotes",
     };
     match (unit, value) {
         (Unit::Milliseconds, DeValue::String(_)) => parse_duration(as_text(value, example)?),
-        (Unit::Period | Unit::Tokens | Unit::Percent, _) => unit.parse(as_text(value, example)?),
+        (Unit::Period | Unit::Tokens | Unit::Percent | Unit::Choice(_), _) => {
+            unit.parse(as_text(value, example)?)
+        }
         (Unit::Bytes, DeValue::String(_)) => parse_size(as_text(value, example)?),
         (Unit::Bytes | Unit::Plain, DeValue::Integer(integer)) => read_integer(integer),
         _ => Err(wrong_type(example, value)),

@@ -193,7 +193,7 @@ fn consensus_cases() -> Vec<Case> {
         "consensus.kind",
         "kind = \"tendermint\"",
         &[
-            ("PlannedKind", "kind = \"pos-pow-fallback\""),
+            ("GossipKind", "kind = \"gossip\""),
             ("RollupKind", "kind = \"snark-rollup\""),
             ("UnknownKind", "kind = \"paxos\""),
             ("WrongType", "kind = 3"),
@@ -240,6 +240,35 @@ fn consensus_cases() -> Vec<Case> {
         case("SoloWithMany", "validators[1]", CONSENSUS, lone)
             .with_change("[[validators]]\nname = \"bob\"", second)
             .at_line("# second"),
+    ]);
+    let section = |keys: &str| format!("[consensus]\n{keys}\n");
+    let with_members = |keys: &str| format!("[membership]\nkind = \"members\"\n{}", section(keys));
+    found.extend([
+        case(
+            "WorkWithValidators",
+            "validators[0]",
+            CONSENSUS,
+            &section("kind = \"pow\""),
+        )
+        .at_line("[[validators]]"),
+        case(
+            "StakeWithoutMembership",
+            "consensus.kind",
+            CONSENSUS,
+            &section("kind = \"pos\""),
+        ),
+        case(
+            "UnknownChoice",
+            "consensus.retarget",
+            CONSENSUS,
+            &with_members("kind = \"pow-pos\"\nretarget = \"dark\""),
+        ),
+        case(
+            "DelayWithinEpochs",
+            "consensus.recovery_delay",
+            CONSENSUS,
+            &with_members("kind = \"pos\"\nrecovery_delay = \"63s\""),
+        ),
     ]);
     found
 }

@@ -205,6 +205,7 @@ prop_compose! {
                 Consensus::Pbft(timing) | Consensus::Tendermint(timing) => {
                     timing.empty_block_interval = DurationMs::new(interval);
                 }
+                _ => unreachable!("only the first three kinds are drawn"),
             }
         }
         let count = if kind == 0 { 1 } else { stakes.len() };

@@ -15,7 +15,6 @@ use pyralog_chain::abci::{AppResults, app_transaction};
 use pyralog_chain::{Application, Ledger, StateError};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
-use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::{VALIDATOR_COUNT_MAX, Validator, ValidatorSet};
@@ -360,9 +359,7 @@ fn finalize_request(
     if let Some(certificate) = &block.parent_certificate {
         let set = ledger.validators_at(certificate.height())?;
         let votes = certificate.votes(&set);
-        if let Certificate::Quorum { round, .. } = certificate {
-            last_commit.round = i32::try_from(round.get()).unwrap_or(i32::MAX);
-        }
+        last_commit.round = i32::try_from(certificate.round().get()).unwrap_or(i32::MAX);
         for member in set.iter() {
             let address = member.key.address();
             let has_signed = votes.iter().any(|vote| vote.validator == address);

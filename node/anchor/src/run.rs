@@ -193,7 +193,7 @@ impl Chain {
         for _ in 0..PROOF_COUNT_MAX {
             let key = self.journal_key();
             let proof = self.client.prove(Subject::State { key }).await?.0;
-            let anchor = Anchor::verify(&proof, genesis.hash(), &genesis.validator_set());
+            let anchor = Anchor::verify(&proof, &genesis.trust_root());
             match anchor {
                 Ok(anchor) if anchor.journal == *journal && anchor.count >= log.version() => {
                     let is_ours = anchor.count == log.version()

@@ -7,17 +7,18 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
 };
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value};
 
 use crate::{
-    AbciQueryResult, AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter,
-    EventItem, GenesisView, Hex, Limits, NodeStatus, PeersView, QueryFormat, QueryResult,
-    ReceiptView, ShieldedActionsView, SimulationResult, StateView, StatementsView, Subject,
-    SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
+    AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
+    EventFilter, EventItem, GenesisView, Hex, Limits, MiningJobView, NodeStatus, PeersView,
+    QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView,
+    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
+    WaitFor, WorkChallenge,
 };
 
 type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
@@ -104,8 +105,15 @@ pub(crate) const METHODS: &[Method] = &[
         "Returns the status of a transaction once it is resolved, or after the timeout.",
         &[required::<TransactionId>("transaction", TRANSACTION_ID), required::<DurationMs>("timeout", "milliseconds as a string"), optional::<WaitFor>("wait_for", "final (default) or provable")],
         "as pyralog_transactionStatus"),
+    method::<Option<ConfirmationsView>>("pyralog_confirmations", "Returns the confirmations of a transaction, if the best chain contains it.",
+        &[required::<TransactionId>("transaction", TRANSACTION_ID)], "{height, confirmations, is_final} or null"),
+    method::<Option<MiningJobView>>("pyralog_miningJob", "Returns the block that miners should work on. Needs a node that runs with --mine.", &[],
+        "{height, seed, target, difficulty} or null"),
+    method::<bool>("pyralog_submitNonce", "Submits the nonce of a mined block.",
+        &[required::<Hash>("seed", "seed of the job: 64 hex digits"), required::<WorkNonce>("nonce", "solution: a decimal number as a string")],
+        "true if the nonce solves a recent job"),
     method::<NodeStatus>("pyralog_status", "Returns the status of the node.", &[],
-        "{version, chain_id, genesis, consensus, height, block, time, state_root, oldest, syncing, peers, pending, base_fee, validator}"),
+        "{version, chain_id, genesis, consensus, finality, head_height, height, block, time, state_root, oldest, syncing, peers, pending, base_fee, validator}"),
     method::<BlockView>("pyralog_block", "Returns a block and its quorum certificate; the last block if no height is given.",
         &[optional::<Height>("height", HEIGHT)], "{id, block, certificate}"),
     method::<Vec<Receipt>>("pyralog_receipts", "Returns the receipts of a block in transaction order.",

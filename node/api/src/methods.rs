@@ -10,16 +10,17 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
 };
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use crate::{
-    AbciQueryResult, AccountView, BlockItem, BlockView, Cursor, EntriesView, EventFilter,
-    EventItem, GenesisView, Hex, NodeStatus, PeersView, QueryFormat, QueryResult, ReceiptView,
-    ShieldedActionsView, SimulationResult, StateView, StatementsView, Subject, SubmitOutcome,
-    SubmitResponse, TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
+    AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
+    EventFilter, EventItem, GenesisView, Hex, MiningJobView, NodeStatus, PeersView, QueryFormat,
+    QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView, StatementsView,
+    Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView, WaitFor,
+    WorkChallenge,
 };
 
 /// RPC methods of a node. [`crate::openrpc_document`] describes each.
@@ -62,6 +63,21 @@ pub trait Pyralog {
         timeout: DurationMs,
         wait_for: Option<WaitFor>,
     ) -> Result<TransactionStatus, ErrorObjectOwned>;
+
+    /// Returns the confirmations of a transaction, if the best chain contains it.
+    #[method(name = "confirmations")]
+    async fn confirmations(
+        &self,
+        transaction: TransactionId,
+    ) -> Result<Option<ConfirmationsView>, ErrorObjectOwned>;
+
+    /// Returns the block that miners should work on, if there is one.
+    #[method(name = "miningJob")]
+    async fn mining_job(&self) -> Result<Option<MiningJobView>, ErrorObjectOwned>;
+
+    /// Submits a nonce; returns whether it solves a recent job.
+    #[method(name = "submitNonce")]
+    async fn submit_nonce(&self, seed: Hash, nonce: WorkNonce) -> Result<bool, ErrorObjectOwned>;
 
     /// Returns the status of the node.
     #[method(name = "status")]

@@ -5,8 +5,8 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::{
-    Address, Amount, BlockId, ByteCount, DurationMs, GenesisHash, Height, PublicKey, StateRoot,
-    TimestampMs, VotingPower,
+    Address, Amount, BlockCount, BlockId, ByteCount, DurationMs, GenesisHash, Hash, HashCount,
+    Height, PublicKey, StateRoot, TimestampMs, VotingPower,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,12 @@ pub struct NodeStatus {
     pub genesis: GenesisHash,
     /// Consensus engine.
     pub consensus: String,
+    /// Meaning of "final" under this consensus.
+    #[serde(default)]
+    pub finality: String,
+    /// Height of the best block. Where the chain has forks, it is above `height` and may be replaced.
+    #[serde(default)]
+    pub head_height: Height,
     /// Height of the last block that is final and durable on this node.
     pub height: Height,
     /// Id of that block; zero before the first block.
@@ -67,6 +73,30 @@ pub struct ReceiptView {
     pub receipt: Receipt,
     /// Failure code, if the transaction failed.
     pub failure: Option<String>,
+}
+
+/// The block of the best chain that contains a transaction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ConfirmationsView {
+    /// Height of the block.
+    pub height: Height,
+    /// Number of blocks on top of it.
+    pub confirmations: BlockCount,
+    /// Set if the block is final. Otherwise a reorganization may remove it.
+    pub is_final: bool,
+}
+
+/// A block that needs a nonce.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MiningJobView {
+    /// Height of the block.
+    pub height: Height,
+    /// Hash of its header with a zero nonce.
+    pub seed: Hash,
+    /// Highest valid work hash, as a big-endian number.
+    pub target: Hash,
+    /// Expected number of hashes.
+    pub difficulty: HashCount,
 }
 
 /// A validator.

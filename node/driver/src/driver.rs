@@ -2,6 +2,7 @@
 
 mod blocks;
 mod effects;
+mod forks;
 mod heights;
 mod receive;
 mod startup_sync;
@@ -9,18 +10,20 @@ mod sync;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use pyralog_consensus::{Effect, Engine, Input, Record, Tick, Timer};
+use pyralog_consensus::{Effect, Engine, Input, Now, Record, Tick, Timer};
 use pyralog_disk::Disk;
+use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Evidence, Offence};
-use pyralog_primitives::{BlockId, DurationMs, Height};
+use pyralog_primitives::{Address, BlockId, DurationMs, Height};
 use pyralog_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 
+use self::forks::Forks;
 use self::startup_sync::StartupSync;
 use crate::candidates::Candidates;
 use crate::error::{Halt, Violation, Warning};
-use crate::events::{Command, Event, HeightContext, Now, Recipients, Settings};
+use crate::events::{Command, Event, HeightContext, Recipients, Settings};
 use crate::logs::ConsensusLogs;
 use crate::message::NetworkMessage;
 use crate::peers::PeerBudgets;
@@ -41,11 +44,19 @@ pub const STATUS_INTERVAL: DurationMs = DurationMs::new(1_000);
 /// Bits for the number of block requests in one millisecond; a node never sends more.
 const REQUESTS_PER_MS_BITS: u32 = 16;
 
+/// Function that replaces an engine with that of another consensus, for the validator with this address.
+pub type EngineSwitch<E> = fn(&mut E, &Consensus, Option<Address>);
+
 /// Drives one consensus engine. See the [crate].
 #[derive(Debug)]
 pub struct Driver<E, S, D> {
     settings: Settings,
     engine: E,
+    engine_switch: Option<EngineSwitch<E>>,
+    /// The engine of the current era, if the chain has forks and the engine has started.
+    forks: Option<Box<Forks>>,
+    /// Last height of an earlier engine. It must be durable before the next engine uses the logs.
+    handover_height: Height,
     signer: Option<S>,
     verifier: CachingVerifier,
     logs: ConsensusLogs<D>,
@@ -112,6 +123,8 @@ enum TimerKind {
     Status,
     /// Ends the startup sync.
     StartupSync,
+    /// Wakes the engine for forks.
+    Forks,
 }
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
@@ -131,6 +144,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let mut driver = Self {
             settings,
             engine,
+            engine_switch: None,
+            forks: None,
+            handover_height: durable,
             signer,
             verifier: CachingVerifier::default(),
             logs,
@@ -159,12 +175,18 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if settings.has_peers {
             driver.set_timer(TimerKind::Status, STATUS_INTERVAL);
             driver.start_startup_sync();
+            driver.start_height_if_ready()?;
         } else {
             driver.end_startup_sync()?;
         }
         driver.run(DiskSyncPolicy::Always)?;
         let commands = std::mem::take(&mut driver.commands);
         Ok((driver, commands))
+    }
+
+    /// Lets the driver follow changes of the consensus. Without this, it halts at the first one.
+    pub fn set_engine_switch(&mut self, switch: EngineSwitch<E>) {
+        self.engine_switch = Some(switch);
     }
 
     /// Handles events and returns commands. If some commands can be carried out before a
@@ -195,6 +217,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// logs. Call this when idle, after the returned commands were carried out. Safety
     /// does not depend on it.
     pub fn sync_guard(&mut self) -> Result<(), Halt> {
+        if self.forks.is_some() {
+            self.sync_log()?;
+        }
         match &mut self.signer {
             Some(signer) => signer.sync().map_err(Halt::Signer),
             None => Ok(()),
@@ -224,7 +249,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Reports whether this node is, or may be, behind the chain. This includes a full
     /// node to which no peer has announced its height yet.
     pub fn is_syncing(&self) -> bool {
-        let is_lost = self.signer.is_none() && !self.sync.has_any_peer_height();
+        let is_lost =
+            self.signer.is_none() && !self.settings.is_miner && !self.sync.has_any_peer_height();
         let is_behind = self.sync.highest_known_height() > self.current.height;
         self.settings.has_peers && (self.is_in_startup_sync() || is_lost || is_behind)
     }
@@ -248,7 +274,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         }
         self.on_consensus_messages(messages);
-        self.fire_timers()
+        self.fire_timers()?;
+        if self.forks.is_some() {
+            self.apply_synced_block()?;
+            self.start_height_if_ready()?;
+        }
+        Ok(())
     }
 
     fn handle_event(&mut self, event: Event) -> Result<(), Halt> {
@@ -257,8 +288,10 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.peers.add(peer);
                 self.sync.on_connected(peer);
                 self.send(Recipients::Peer(peer), self.status_message());
+                self.step_forks(pyralog_forks::Input::Connected(peer))?;
             }
             Event::Disconnected(peer) => {
+                self.step_forks(pyralog_forks::Input::Disconnected(peer))?;
                 self.peers.remove(peer);
                 self.candidates.remove_holder(&peer);
                 self.sync.on_disconnected(peer);
@@ -272,15 +305,24 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
             Event::Built(block) => self.on_built(&block)?,
             Event::Checked { block, is_valid } => self.on_checked(block, is_valid),
+            Event::BuiltUnsealed(block) => self.on_built_unsealed(block)?,
+            Event::Mined(block) => self.on_sealed(block)?,
+            Event::BranchChecked { block, is_valid } => {
+                self.step_forks(pyralog_forks::Input::Checked { block, is_valid })?;
+            }
             Event::Finalized { next, has_pending } => {
                 self.has_pending = has_pending;
-                self.on_finalized(next)?;
+                self.on_finalized(*next)?;
             }
             Event::Durable(height) => {
                 self.durable_height = self.durable_height.max(height);
                 let pending_height = self.pending_certificate.as_ref().map(Certificate::height);
                 if pending_height.is_some_and(|pending_height| pending_height <= height) {
                     self.pending_certificate = None;
+                }
+                if self.forks.is_some() && !self.is_behind() {
+                    // A peer that lags can get this block only by block sync from now on.
+                    self.send(Recipients::All, self.status_message());
                 }
                 self.apply_synced_block()?;
                 self.start_height_if_ready()?;
@@ -337,6 +379,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                     self.set_timer(TimerKind::Status, STATUS_INTERVAL);
                 }
                 TimerKind::StartupSync => self.check_startup_sync()?,
+                TimerKind::Forks => self.step_forks(pyralog_forks::Input::Timer)?,
             }
         }
     }
@@ -347,8 +390,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     }
 
     fn deadline_after(&self, duration: DurationMs) -> Tick {
-        let micros = duration.get().saturating_mul(1_000);
-        Tick::new(self.now.tick.get().saturating_add(micros))
+        self.now.tick.after(duration)
     }
 
     fn send(&mut self, to: Recipients, message: impl Into<NetworkMessage>) {

@@ -18,6 +18,12 @@ pub enum Halt {
     /// The signing guard cannot be written. The node signs nothing more.
     #[error(transparent)]
     Signer(SignError),
+    /// The consensus changes, and the host has no other engine.
+    #[error("the consensus changes at height {height}; restart the node to continue")]
+    ConsensusChanged {
+        /// First height of the new consensus.
+        height: Height,
+    },
     /// The only validator of the network may not sign, and no other node has the missing
     /// blocks. The chain cannot continue.
     #[error(
@@ -54,6 +60,9 @@ pub enum Violation {
     /// The peer sent invalid final blocks.
     #[error(transparent)]
     Sync(#[from] pyralog_sync::Violation),
+    /// The peer sent invalid data about blocks that are not final.
+    #[error(transparent)]
+    Forks(#[from] pyralog_forks::Violation),
     /// The peer sent block content that contradicts the header.
     #[error("the content received for block {0} does not match its header")]
     BlockMismatch(BlockId),

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use pyralog_chain::FullBlock;
-use pyralog_consensus::Tick;
+use pyralog_forks::{Draft, LastFinal};
+use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -11,8 +12,7 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::{Evidence, Offence};
 use pyralog_primitives::{
-    BlockCount, BlockId, ByteCount, DurationMs, GenesisHash, Height, SignedTransactionId,
-    TimestampMs,
+    BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, SignedTransactionId,
 };
 use pyralog_sync::{BlocksResponse, RequestId, VerifiedResponse};
 
@@ -28,15 +28,8 @@ pub struct Settings {
     pub drift_max: DurationMs,
     /// Set if there may be other nodes. Without peers, the node does not wait for any.
     pub has_peers: bool,
-}
-
-/// The current time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Now {
-    /// Monotonic time.
-    pub tick: Tick,
-    /// Wall-clock time.
-    pub time: TimestampMs,
+    /// Set if the host mines blocks, where the consensus has mining.
+    pub is_miner: bool,
 }
 
 /// Input of the next height.
@@ -52,6 +45,14 @@ pub struct HeightContext {
     pub next_validators: Arc<ValidatorSet>,
     /// Offences with evidence in the previous block.
     pub punished_offences: Vec<Offence>,
+    /// The previous block.
+    pub parent: LastFinal,
+    /// Consensus of this height.
+    pub consensus: Consensus,
+    /// Era of this height.
+    pub era: Era,
+    /// Last height before a scheduled change of the consensus.
+    pub consensus_until: Option<Height>,
 }
 
 /// An event for the driver.
@@ -79,10 +80,21 @@ pub enum Event {
         /// Result of the execution.
         is_valid: bool,
     },
+    /// Response to [`Command::BuildUnsealed`].
+    BuiltUnsealed(Arc<Block>),
+    /// A miner has found the nonce of a block.
+    Mined(Arc<Block>),
+    /// Response to [`Command::CheckBranch`].
+    BranchChecked {
+        /// The last block of the branch.
+        block: BlockId,
+        /// Result of the execution; `None` if the ledger could not execute the block.
+        is_valid: Option<bool>,
+    },
     /// Response to [`Command::Finalize`]: the block is final.
     Finalized {
         /// Input of the next height.
-        next: HeightContext,
+        next: Box<HeightContext>,
         /// Set if transactions are pending that the block does not contain.
         has_pending: bool,
     },
@@ -135,6 +147,33 @@ pub enum Command {
     },
     /// Executes a block. The host responds with [`Event::Checked`].
     Check(FullBlock),
+    /// Builds a block that needs a seal. The host responds with [`Event::BuiltUnsealed`]. This command and the
+    /// next must keep their order with [`Command::Finalize`].
+    BuildUnsealed {
+        /// Parent, timestamp and seal.
+        draft: Draft,
+        /// Evidence to include.
+        evidence: Vec<Evidence>,
+    },
+    /// Executes a block whose parent need not be final. The host responds with [`Event::BranchChecked`].
+    CheckBranch {
+        /// Its ancestors that are not final, lowest first. They are valid.
+        ancestors: Vec<Arc<Block>>,
+        /// The block.
+        body: FullBlock,
+    },
+    /// Replaces the block that miners work on; `None` stops them.
+    Mine(Option<Arc<Block>>),
+    /// Publishes the blocks up to the head that may not be durable, lowest first.
+    PublishBranch(Vec<Arc<Block>>),
+    /// Sends the headers of durable blocks to a peer, as many as fit into one response. The host responds
+    /// with [`Event::Served`].
+    ServeHeaders {
+        /// The peer.
+        to: PeerId,
+        /// First requested height.
+        from: Height,
+    },
     /// Finalizes a block. The host responds with [`Event::Finalized`], and with
     /// [`Event::Durable`] once the block is on disk.
     Finalize {

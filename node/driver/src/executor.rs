@@ -10,7 +10,8 @@ use pyralog_chain::{
     Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, Ledger, Proposal,
     ProvableState, Rules, StateReader, fees,
 };
-use pyralog_primitives::block::Block;
+use pyralog_forks::{Draft, LastFinal};
+use pyralog_primitives::block::{Block, Seal};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{ChainState, StateKey};
@@ -125,8 +126,24 @@ impl<R: StateReader> Executor<R> {
         let height = self.ledger.info().height.next();
         let last = self.last_block.as_ref().map(|last| &last.block);
         let evidence = last.map(|block| block.evidence.iter());
-        let sets = &self.ledger.rules().validators;
+        let rules = self.ledger.rules();
+        let (sets, schedule) = (&rules.validators, &rules.config.consensus);
+        let parent = match &self.last_block {
+            Some(last) => LastFinal::Block {
+                header: Box::new(last.block.header.clone()),
+                certificate: last.certificate.clone(),
+            },
+            None => LastFinal::Genesis {
+                time: self.ledger.info().time,
+            },
+        };
         HeightContext {
+            parent,
+            consensus: schedule.current,
+            era: rules.era(),
+            consensus_until: schedule
+                .scheduled
+                .and_then(|change| change.height.previous()),
             height: height.expect("a block each nanosecond reaches the last height in 584 years"),
             parent_has_transactions: last.is_some_and(|block| !block.transactions.is_empty()),
             validators: Arc::new(sets.current.clone()),
@@ -170,9 +187,63 @@ impl<R: StateReader> Executor<R> {
             proposer: template.proposer,
             parent_certificate: certificate.cloned(),
             evidence: template.evidence,
+            seal: Seal::Empty,
         };
         let proposal = self.ledger.prepare_proposal(&parent, draft, transactions);
         proposal.map_err(BuildError::OwnBlockRejected)
+    }
+
+    /// Builds a block that needs a seal, on a parent that need not be final.
+    pub fn build_unsealed(
+        &mut self,
+        draft: &Draft,
+        proposer: Address,
+        evidence: Vec<Evidence>,
+        transactions: &mut dyn Iterator<Item = Transaction>,
+    ) -> Result<Proposal, BuildError<R::Error>> {
+        self.restore_branch(&draft.branch)
+            .map_err(BuildError::OwnBlockRejected)?;
+        let certificate = self.last_block.as_ref().map(|last| &last.certificate);
+        let is_of_parent = |certificate: &&Certificate| {
+            certificate.block_id() == draft.parent && certificate.is_direct()
+        };
+        let block = BlockDraft {
+            time: draft.time,
+            proposer,
+            parent_certificate: certificate.filter(is_of_parent).cloned(),
+            evidence,
+            seal: draft.seal,
+        };
+        let proposal = self
+            .ledger
+            .prepare_proposal(&draft.parent, block, transactions);
+        proposal.map_err(BuildError::OwnBlockRejected)
+    }
+
+    /// Validates a block on valid ancestors that are not final. Returns an outer error if the state cannot be
+    /// read; then the operator must act.
+    pub fn validate_branch(
+        &mut self,
+        ancestors: &[Arc<Block>],
+        body: &FullBlock,
+    ) -> Result<ValidationResult<R::Error>, CheckError<R::Error>> {
+        match self
+            .restore_branch(ancestors)
+            .and_then(|()| self.process(body))
+        {
+            Err(error @ CheckError::State(_)) => Err(error),
+            result => Ok(result),
+        }
+    }
+
+    /// Executes the valid blocks that the ledger has dropped to free memory, or lacks after a restart.
+    fn restore_branch(&mut self, branch: &[Arc<Block>]) -> Result<(), CheckError<R::Error>> {
+        for block in branch {
+            if self.ledger.block(&block.id()).is_none() {
+                self.process(&FullBlock::verified(Arc::clone(block)))?;
+            }
+        }
+        Ok(())
     }
 
     /// Validates a block on the last final one. Returns an outer error if the state cannot
@@ -194,6 +265,10 @@ impl<R: StateReader> Executor<R> {
         if parent != last && last != body.block.id() {
             return Err(CheckError::UnknownParent { parent });
         }
+        self.process(body)
+    }
+
+    fn process(&mut self, body: &FullBlock) -> Result<(), CheckError<R::Error>> {
         let is_checked = |id: &_| !body.unverified.contains(id);
         let block = Arc::clone(&body.block);
         self.ledger.process_proposal(block, &is_checked).map(|_| ())

@@ -18,6 +18,9 @@
 //!                       logs   guard                           store
 //! ```
 //!
+//! Where the chain has forks (proof of work and proof of stake), a [`pyralog_forks::ForkEngine`] takes the
+//! place of the engine. Block sync and finalization stay the same: see `driver/forks.rs`.
+//!
 //! Invariants:
 //! - a record of the engine is durable before the driver signs, sends or finalizes
 //!   anything that the engine requested later. The intent to sign a statement is durable
@@ -39,6 +42,7 @@
 //! Failure model: peers are Byzantine. The host carries out commands in order. If a disk
 //! fails, the driver returns an error and must not be called again.
 
+mod any_engine;
 mod candidates;
 mod driver;
 mod error;
@@ -50,13 +54,15 @@ mod peers;
 mod signer;
 mod verifier;
 
-pub use driver::{Driver, NON_DURABLE_COUNT_MAX, STATUS_INTERVAL, STATUS_TIMEOUT};
+pub use any_engine::AnyEngine;
+pub use driver::{Driver, EngineSwitch, NON_DURABLE_COUNT_MAX, STATUS_INTERVAL, STATUS_TIMEOUT};
 pub use error::{Halt, Violation, Warning};
-pub use events::{Command, Event, FoundTransaction, HeightContext, Now, Recipients, Settings};
+pub use events::{Command, Event, FoundTransaction, HeightContext, Recipients, Settings};
 pub use executor::{
     BlockTemplate, BuildError, Executor, FinalizeError, FinalizedBlock, ValidationResult,
 };
 pub use logs::{ConsensusLogs, ConsensusLogsError};
 pub use message::{BlockMessage, CompactBlock, NetworkMessage, TRANSACTIONS_RESPONSE_BYTES_MAX};
+pub use pyralog_consensus::Now;
 pub use pyralog_wal::Salt;
 pub use signer::{LocalSigner, SignError, Signer};

@@ -14,6 +14,9 @@
 //! - a log has no gaps: if an entry does not fit, no later entry is written;
 //! - a log of a later height is never overwritten by an earlier one. If the chain was lost
 //!   and the logs were not, the node uses them once it reaches their height.
+//!
+//! On a chain with forks, one log starts with a snapshot of the engine, and receives its later records. When
+//! it has grown, the other one gets the next snapshot. So a crash leaves at least one complete log.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::Record;
@@ -29,6 +32,10 @@ use pyralog_wal::{LOG_BYTES_MAX, OpenError, RECORD_BYTES_MAX, Salt, Wal, WalErro
 /// for another proposal.
 const EMPTY_BLOCK_THRESHOLD_BYTES: usize = LOG_BYTES_MAX / 2;
 
+/// Number of bytes that are appended to a snapshot, besides its own length, before the next one is written.
+/// Too low: blocks are written many times. Too high: a restart reads more.
+const SNAPSHOT_INTERVAL_BYTES: usize = 4 * 1024 * 1024;
+
 /// An entry to write.
 #[derive(Clone, Copy, Debug, BorshSerialize)]
 pub(crate) enum Entry<'a> {
@@ -39,6 +46,10 @@ pub(crate) enum Entry<'a> {
     Block(&'a Block),
     /// The certificate of the previous block, while that block is not durable.
     Certificate(&'a Certificate),
+    /// The start of a snapshot of the engine for forks, with the number of earlier snapshots.
+    Snapshot(u64),
+    /// A record of the engine for forks.
+    Forks(&'a pyralog_forks::Record),
 }
 
 /// An [`Entry`] that was read from a log.
@@ -47,6 +58,8 @@ pub(crate) enum StoredEntry {
     Record(Box<Record>),
     Block(Box<Block>),
     Certificate(Box<Certificate>),
+    Snapshot(u64),
+    Forks(Box<pyralog_forks::Record>),
 }
 
 impl Canonical for StoredEntry {
@@ -78,6 +91,8 @@ struct Log<D> {
     stored: Vec<StoredEntry>,
     /// Total length of the entries.
     bytes: usize,
+    /// Number and length of the snapshot with which the log starts.
+    snapshot: Option<(u64, usize)>,
 }
 
 /// Error: the logs were not opened. The operator must act.
@@ -134,7 +149,7 @@ impl<D: Disk> ConsensusLogs<D> {
             _ => {
                 log.wal.start_height(height)?;
                 log.stored.clear();
-                log.bytes = 0;
+                (log.bytes, log.snapshot) = (0, None);
             }
         }
         self.current = Some(index);
@@ -150,6 +165,61 @@ impl<D: Disk> ConsensusLogs<D> {
             StoredEntry::Record(record) => Some(record.as_ref()),
             _ => None,
         })
+    }
+
+    /// Returns the records of the engine for forks from before a restart: blocks by height, then links by epoch.
+    pub(crate) fn fork_records(&self) -> Vec<pyralog_forks::Record> {
+        let stored = self.by_parity.iter().flat_map(|log| &log.stored);
+        let mut records: Vec<_> = stored
+            .filter_map(|entry| match entry {
+                StoredEntry::Forks(record) => Some((**record).clone()),
+                _ => None,
+            })
+            .collect();
+        records.sort_by_key(|record| match record {
+            pyralog_forks::Record::Block(block) => (false, block.header.height.get()),
+            pyralog_forks::Record::Link(quorum) => (true, quorum.link.target.epoch.get()),
+        });
+        records
+    }
+
+    /// Replaces the older log with a durable snapshot, as far as it fits. Later entries follow it.
+    pub(crate) fn write_snapshot(
+        &mut self,
+        records: impl Iterator<Item = pyralog_forks::Record>,
+    ) -> Result<(), WalError> {
+        self.sync()?;
+        let numbers = self
+            .by_parity
+            .each_ref()
+            .map(|log| log.snapshot.map(|(number, _)| number));
+        let (index, number) = (
+            usize::from(numbers[1] < numbers[0]),
+            numbers[0].max(numbers[1]).map_or(0, |last| last + 1),
+        );
+        let log = &mut self.by_parity[index];
+        // The log belongs to no height, so that any later engine replaces it.
+        log.wal.start_height(Height::new(0))?;
+        log.stored.clear();
+        log.bytes = 0;
+        (self.current, self.full_error) = (Some(index), None);
+        self.append(Entry::Snapshot(number))?;
+        for record in records {
+            match self.append(Entry::Forks(&record)) {
+                Err(WalError::Full { .. }) => break,
+                appended => appended?,
+            }
+        }
+        let log = &mut self.by_parity[index];
+        log.snapshot = Some((number, log.bytes));
+        self.sync()
+    }
+
+    /// Reports whether the current log has grown enough for the next snapshot.
+    pub(crate) fn is_snapshot_due(&self) -> bool {
+        let log = self.current.map(|index| &self.by_parity[index]);
+        let snapshot = log.and_then(|log| Some((log.bytes, log.snapshot?.1)));
+        snapshot.is_none_or(|(bytes, snapshot)| bytes > 2 * snapshot + SNAPSHOT_INTERVAL_BYTES)
     }
 
     /// Closes the log of the current height: later entries are ignored.
@@ -240,9 +310,18 @@ impl<D: Disk> Log<D> {
             })
         };
         let stored = recovered.records.iter().enumerate().map(decode);
-        let stored = stored.collect::<Result<_, _>>()?;
+        let stored: Vec<StoredEntry> = stored.collect::<Result<_, _>>()?;
         let bytes = recovered.records.iter().map(Vec::len).sum();
-        Ok(Self { wal, stored, bytes })
+        let snapshot = match stored.first() {
+            Some(StoredEntry::Snapshot(number)) => Some((*number, bytes)),
+            _ => None,
+        };
+        Ok(Self {
+            wal,
+            stored,
+            bytes,
+            snapshot,
+        })
     }
 }
 

@@ -77,6 +77,12 @@ impl From<BlockMessage> for NetworkMessage {
     }
 }
 
+impl From<pyralog_forks::Message> for NetworkMessage {
+    fn from(message: pyralog_forks::Message) -> Self {
+        Self::Block(BlockMessage::Forks(message))
+    }
+}
+
 impl From<SyncMessage> for NetworkMessage {
     fn from(message: SyncMessage) -> Self {
         Self::Sync(message)
@@ -107,6 +113,8 @@ pub enum BlockMessage {
         /// The transactions with their indexes.
         transactions: List<(LeafIndex, Transaction), BLOCK_TRANSACTION_COUNT_MAX>,
     },
+    /// A message about blocks that are not final, on a chain with forks.
+    Forks(pyralog_forks::Message),
 }
 
 impl Canonical for BlockMessage {
@@ -117,6 +125,7 @@ impl Canonical for BlockMessage {
 
 const _: () = {
     assert!(BlockMessage::ENCODED_BYTES_MAX <= Channel::Blocks.limits().message_bytes_max);
+    assert!(pyralog_forks::Message::ENCODED_BYTES_MAX < BlockMessage::ENCODED_BYTES_MAX);
     assert!(Message::ENCODED_BYTES_MAX <= Channel::Consensus.limits().message_bytes_max);
     assert!(BLOCK_TRANSACTION_COUNT_MAX * (Hash::BYTES) < BlockMessage::ENCODED_BYTES_MAX);
     assert!(BLOCK_TRANSACTION_COUNT_MAX * 8 + Certificate::ENCODED_BYTES_MAX < OVERHEAD_BYTES_MAX);

@@ -2,7 +2,9 @@
 
 use pyralog_consensus::{Position, Statement};
 use pyralog_disk::{Disk, DiskError};
-use pyralog_guard::{Guard, GuardError, SigningRoot};
+use pyralog_guard::{AttestationGuard, Guard, GuardError, SigningRoot};
+use pyralog_primitives::attestation::Link;
+use pyralog_primitives::block::Header;
 use pyralog_primitives::{Address, GenesisHash, Height, SecretKey, Signature};
 
 /// Signs for one validator. Never double-signs, even after restarts.
@@ -13,6 +15,12 @@ pub trait Signer {
     /// Signs a statement whose intent is durable in the log. After a restart, the caller
     /// must [restore](Self::restore) the intents of the log before it signs.
     fn sign(&mut self, statement: &Statement) -> Result<Signature, SignError>;
+
+    /// Signs a link; `None` if the slashing protection refuses.
+    fn attest(&mut self, link: &Link) -> Result<Option<Signature>, SignError>;
+
+    /// Signs the header of a block for a slot; `None` if the key may not take part in proof of stake.
+    fn sign_slot(&mut self, header: &Header) -> Option<Signature>;
 
     /// Restores the intent to sign a statement from the log.
     fn restore(&mut self, statement: &Statement) -> Result<(), SignError>;
@@ -59,6 +67,7 @@ pub struct LocalSigner<D> {
     genesis: GenesisHash,
     key: SecretKey,
     guard: Guard<D>,
+    attestation_guard: Option<AttestationGuard<D>>,
 }
 
 impl<D: Disk> LocalSigner<D> {
@@ -68,7 +77,15 @@ impl<D: Disk> LocalSigner<D> {
             genesis,
             key,
             guard,
+            attestation_guard: None,
         }
+    }
+
+    /// Adds the guard without which the key takes no part in proof of stake.
+    #[must_use]
+    pub fn with_attestation_guard(mut self, guard: AttestationGuard<D>) -> Self {
+        self.attestation_guard = Some(guard);
+        self
     }
 }
 
@@ -84,6 +101,20 @@ impl<D: Disk> Signer for LocalSigner<D> {
             .guard
             .sign_unsynced(statement.position(), &bytes, |bytes| key.sign(bytes));
         Ok(signed?)
+    }
+
+    fn attest(&mut self, link: &Link) -> Result<Option<Signature>, SignError> {
+        let Some(guard) = &mut self.attestation_guard else {
+            return Ok(None);
+        };
+        let is_approved = guard.approve(link).map_err(SignError::GuardWriteFailed)?;
+        Ok(is_approved.then(|| self.key.sign(&link.sign_bytes(self.genesis))))
+    }
+
+    fn sign_slot(&mut self, header: &Header) -> Option<Signature> {
+        self.attestation_guard
+            .as_ref()
+            .map(|_| self.key.sign(&header.slot_sign_bytes()))
     }
 
     fn restore(&mut self, statement: &Statement) -> Result<(), SignError> {

@@ -13,6 +13,7 @@ use pyralog_chain::{Application, BlockDraft, genesis_state};
 use pyralog_genesis::{Consensus, Genesis, GenesisParts, GenesisValidator, Parameters, SoloTiming};
 use pyralog_measure::{Clock, Comparison, compare_by};
 use pyralog_primitives::action::Action;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::state::{AccountState, StateKey};
@@ -158,6 +159,7 @@ fn finalize_block(replica: &mut Replica, transactions: Vec<Transaction>) -> Comm
     let certificate = |height, block| certificate(genesis, height, block);
     let (parent, height) = (replica.ledger.info().block, replica.ledger.info().height);
     let draft = BlockDraft {
+        seal: Seal::Empty,
         time: TimestampMs::new(0),
         proposer: validator().public_key().address(),
         parent_certificate: (parent != BlockId::ZERO).then(|| certificate(height, parent)),

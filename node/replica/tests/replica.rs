@@ -9,6 +9,7 @@ use pyralog_genesis::{
     Account, Consensus, Genesis, GenesisParts, GenesisValidator, Parameters, SoloTiming,
 };
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::codec::{List, Version};
@@ -76,6 +77,7 @@ fn certificate(height: Height, block: BlockId) -> Certificate {
 fn add(replica: &mut Replica, transactions: Vec<Transaction>) -> CommitBatch {
     let (parent, height) = (replica.ledger.info().block, replica.ledger.info().height);
     let draft = BlockDraft {
+        seal: Seal::Empty,
         time: TimestampMs::new(0),
         proposer: key(9).public_key().address(),
         parent_certificate: (parent != BlockId::ZERO).then(|| certificate(height, parent)),
@@ -139,8 +141,7 @@ fn account(number: u8) -> StateKey {
 }
 
 fn verify(file: &ChainProof) -> Height {
-    let validators = genesis().validator_set();
-    file.verify(genesis().hash(), &validators).unwrap()
+    file.verify(&genesis().trust_root()).unwrap()
 }
 
 /// Creates a chain of three blocks, the last of which is empty.

@@ -11,6 +11,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use pyralog_driver::NetworkMessage;
+use pyralog_forks::HEADER_COUNT_MAX;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
@@ -18,7 +20,7 @@ use pyralog_primitives::{BlockCount, ByteCount, Height};
 use pyralog_store::{ReadError, Store};
 use pyralog_sync::{
     FinalBlock, FinalBlocks, PEER_REQUEST_COUNT_MAX, RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX,
-    RequestId, SyncMessage,
+    RequestId,
 };
 use tokio::sync::mpsc;
 
@@ -26,16 +28,30 @@ use tokio::sync::mpsc;
 /// uses memory.
 const READING_COUNT_MAX: usize = 8;
 
-/// A response and the peer that requested it.
-pub(super) type BlockResponse = (PeerId, SyncMessage);
+/// A response to a peer.
+pub(super) struct BlockResponse {
+    pub(super) to: PeerId,
+    pub(super) message: NetworkMessage,
+    /// Amount of data that was read for it.
+    pub(super) bytes: ByteCount,
+}
 
-/// A peer's request for blocks.
+/// A peer's request for final blocks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BlockRequest {
     pub(super) peer: PeerId,
-    pub(super) id: RequestId,
     pub(super) from: Height,
-    pub(super) count: BlockCount,
+    pub(super) content: Content,
+}
+
+/// The requested parts of the blocks.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Content {
+    Blocks {
+        request: RequestId,
+        count: BlockCount,
+    },
+    Headers,
 }
 
 /// Queued requests, and peers whose responses are being read.
@@ -93,22 +109,45 @@ impl BlockServer {
             self.reading.insert(request.peer);
             let store = Arc::clone(&self.store);
             tokio::task::spawn_blocking(move || {
-                let blocks = read_final(&store, &request).unwrap_or_else(|error| {
-                    tracing::error!(%error, "cannot read blocks for a peer");
-                    FinalBlocks::default()
-                });
-                permit.send((request.peer, blocks.respond(request.id)));
+                permit.send(respond(&store, request));
             });
         }
     }
 }
 
+fn respond(store: &Store, request: BlockRequest) -> BlockResponse {
+    let count = match request.content {
+        Content::Blocks { count, .. } => usize::try_from(count.get()).unwrap_or(usize::MAX),
+        Content::Headers => HEADER_COUNT_MAX,
+    };
+    let blocks = read_final(store, request.from, count).unwrap_or_else(|error| {
+        tracing::error!(%error, "cannot read blocks for a peer");
+        FinalBlocks::default()
+    });
+    let bytes = borsh::object_length(&blocks).unwrap_or_default();
+    let message = match request.content {
+        Content::Blocks { request, .. } => blocks.respond(request).into(),
+        Content::Headers => {
+            let headers = blocks
+                .0
+                .iter()
+                .map(|one| one.block.header.clone())
+                .collect();
+            pyralog_forks::Message::Headers(List::new(headers).expect("no more were read")).into()
+        }
+    };
+    BlockResponse {
+        to: request.peer,
+        message,
+        bytes: ByteCount::new(bytes as u64),
+    }
+}
+
 /// Reads as many of the requested blocks as fit into a response.
-fn read_final(store: &Store, request: &BlockRequest) -> Result<FinalBlocks, ReadError> {
-    let count = usize::try_from(request.count.get()).unwrap_or(usize::MAX);
+fn read_final(store: &Store, from: Height, count: usize) -> Result<FinalBlocks, ReadError> {
     let count = count.min(RESPONSE_BLOCK_COUNT_MAX);
     let (mut blocks, mut bytes) = (Vec::new(), 0);
-    let mut next = Some(request.from);
+    let mut next = Some(from);
     while let Some(height) = next.filter(|_| blocks.len() < count) {
         let Some(block) = store.block(height)? else {
             break;

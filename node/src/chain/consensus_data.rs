@@ -9,7 +9,7 @@ use pyralog_disk::{Disk, DiskError};
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
 use pyralog_files::FileDisk;
-use pyralog_guard::{Guard, guard_path};
+use pyralog_guard::{ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, guard_path};
 use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 
 /// Files of the write-ahead logs, one for even and one for odd heights.
@@ -143,6 +143,10 @@ fn open_signer(
 ) -> Result<(LocalSigner<ConsensusDisk>, bool), ConsensusDataError> {
     let address = key.public_key().address();
     let path = guard_path(guards, genesis, address);
+    // A cluster does not replicate this guard, so its members take no part in proof of stake.
+    let attestation_guard = replicated
+        .is_none()
+        .then(|| path.with_extension(ATTESTATIONS_FILE_EXTENSION));
     let (guard, found) = if let Some(disk) = replicated {
         let (mut guard, mut found) =
             Guard::open(ConsensusDisk::Replicated(disk), genesis, address)?;
@@ -169,7 +173,12 @@ fn open_signer(
             "corrupt copies in the signing guard were repaired; check the disk"
         );
     }
-    Ok((LocalSigner::new(genesis, key, guard), found.is_new))
+    let mut signer = LocalSigner::new(genesis, key, guard);
+    if let Some(path) = attestation_guard {
+        let disk = ConsensusDisk::Local(FileDisk::open(&path)?);
+        signer = signer.with_attestation_guard(AttestationGuard::open(disk, genesis, address)?);
+    }
+    Ok((signer, found.is_new))
 }
 
 /// Marks that a key signs in a cluster, so that nobody uses the guard of this machine, which is out of date from

@@ -12,15 +12,17 @@ use pyralog_consensus::Engine;
 use pyralog_disk::Disk;
 use pyralog_driver::{Command, Driver, Event, NetworkMessage, Now, Recipients, Signer};
 use pyralog_p2p::{Channel, Network};
-use pyralog_primitives::ByteCount;
+use pyralog_primitives::block::Block;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 
-use super::block_server::{BlockRequest, BlockResponse, BlockServer};
+use super::block_server::{BlockRequest, BlockResponse, BlockServer, Content};
 use super::channels::Channels;
 use super::clock::Clock;
 use super::execution::ExecutionTask;
+use super::feed::Feed;
 use super::halt::Halt;
+use super::miner::Miner;
 use super::proposal_delay::{BuildRequest, ProposalDelay};
 use super::verifier::SyncVerifier;
 use crate::pool::PoolHandle;
@@ -42,6 +44,8 @@ pub(crate) struct DriverThread<E, S, D, N> {
     pub(crate) network: Option<Channels<N>>,
     pub(super) proposal_delay: ProposalDelay,
     pub(super) block_server: BlockServer,
+    pub(super) miner: Option<Arc<Miner>>,
+    pub(super) feed: Arc<Feed>,
     pub(super) verifier: SyncVerifier,
     pub(crate) pool: PoolHandle,
     pub(crate) metrics: Arc<Metrics>,
@@ -95,6 +99,7 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                     None => self.network = None,
                 },
                 Some(served) = inputs.block_responses.recv() => batch.push(self.send_block_response(served)),
+                block = next_mined(self.miner.as_deref()) => batch.push(Event::Mined(block)),
                 () = build => {}
                 () = due => {}
                 () = idle => continue,
@@ -122,13 +127,10 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
         }
     }
 
-    fn send_block_response(&mut self, (to, message): BlockResponse) -> Event {
+    fn send_block_response(&mut self, response: BlockResponse) -> Event {
+        let BlockResponse { to, message, bytes } = response;
         self.block_server.on_response_read(to);
-        let message = NetworkMessage::from(message).encode();
-        let bytes = ByteCount::new(message.len() as u64);
-        if let Some(network) = &self.network {
-            network.send(Channel::Queries, Some(to), message);
-        }
+        self.send(Recipients::Peer(to), &message);
         Event::Served { to, bytes }
     }
 
@@ -202,10 +204,28 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                     count,
                 } => self.block_server.on_request(BlockRequest {
                     peer: to,
-                    id: request,
                     from,
-                    count,
+                    content: Content::Blocks { request, count },
                 }),
+                Command::ServeHeaders { to, from } => self.block_server.on_request(BlockRequest {
+                    peer: to,
+                    from,
+                    content: Content::Headers,
+                }),
+                Command::BuildUnsealed { draft, evidence } => {
+                    self.submit_work(ExecutionTask::BuildUnsealed { draft, evidence })
+                        .await;
+                }
+                Command::CheckBranch { ancestors, body } => {
+                    self.submit_work(ExecutionTask::CheckBranch { ancestors, body })
+                        .await;
+                }
+                Command::Mine(block) => {
+                    if let Some(miner) = &self.miner {
+                        miner.set_block(block);
+                    }
+                }
+                Command::PublishBranch(blocks) => self.feed.publish_branch(blocks),
                 Command::Verify(response) => self.verifier.verify(response),
                 Command::Report { peer, violation } => {
                     if let Some(network) = &self.network {
@@ -274,6 +294,14 @@ async fn next<N: Network>(
 ) -> Option<(Channel, pyralog_p2p::Event)> {
     match network {
         Some(network) => network.next().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Waits for a mined block; never completes without a miner.
+async fn next_mined(miner: Option<&Miner>) -> Arc<Block> {
+    match miner {
+        Some(miner) => miner.next_block().await,
         None => std::future::pending().await,
     }
 }

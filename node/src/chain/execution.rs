@@ -1,21 +1,23 @@
 //! Execution thread: builds blocks, validates proposed ones, and applies final ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
 use pyralog_abci::ExternalApp;
 use pyralog_chain::mempool::{EvictionReason, Included, PoolTransaction};
-use pyralog_chain::{Application, FullBlock, Rules};
+use pyralog_chain::{Application, CheckError, FullBlock, Rules};
 use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock};
+use pyralog_forks::Draft;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
+use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{Address, Amount, ByteCount, Height, Round, VotingPower};
+use pyralog_primitives::{Address, Amount, ByteCount, Compute, Height, VotingPower};
 use pyralog_replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -37,6 +39,14 @@ const SELECTION_ATTEMPTS_MAX: usize = 8;
 pub(crate) enum ExecutionTask {
     Build(BuildRequest),
     Check(FullBlock),
+    BuildUnsealed {
+        draft: Draft,
+        evidence: Vec<Evidence>,
+    },
+    CheckBranch {
+        ancestors: Vec<Arc<Block>>,
+        body: FullBlock,
+    },
     Finalize {
         body: FullBlock,
         certificate: Certificate,
@@ -51,6 +61,8 @@ pub(crate) struct Execution {
     /// Address that proposes the blocks built here; `None` for full nodes, which build
     /// none.
     pub(crate) proposer: Option<Address>,
+    /// Account that receives the rewards of the blocks mined here.
+    pub(crate) miner: Option<Address>,
     /// Height of an upgrade that the operator ignores.
     pub(crate) skipped_upgrade: Option<Height>,
     pub(crate) pool: PoolHandle,
@@ -70,6 +82,12 @@ impl Execution {
             let event = match work {
                 ExecutionTask::Build(request) => self.build(request).await?,
                 ExecutionTask::Check(body) => self.check(&body).await?,
+                ExecutionTask::BuildUnsealed { draft, evidence } => {
+                    self.build_unsealed(&draft, evidence).await?
+                }
+                ExecutionTask::CheckBranch { ancestors, body } => {
+                    self.check_branch(&ancestors, &body)?
+                }
                 ExecutionTask::Finalize { body, certificate } => {
                     self.finalize(&body, certificate).await?;
                     continue;
@@ -124,6 +142,63 @@ impl Execution {
             tracing::debug!(count, first = %id, %reason, "transactions did not fit the block");
         }
         Ok(Event::Built(proposal.block))
+    }
+
+    /// Builds a block on a branch that is not final, whose transactions are still in the mempool.
+    async fn build_unsealed(
+        &mut self,
+        draft: &Draft,
+        evidence: Vec<Evidence>,
+    ) -> Result<Event, Halt> {
+        let mut space = self.executor.block_space();
+        let mut used_nonces = BTreeMap::new();
+        for transaction in draft
+            .branch
+            .iter()
+            .flat_map(|block| block.transactions.iter())
+        {
+            let body = &transaction.body;
+            used_nonces.insert(body.sender, body.nonce);
+            space.bytes = ByteCount::new(space.bytes.get() + transaction.encoded_bytes().get());
+            space.compute =
+                Compute::new(space.compute.get().saturating_add(body.compute_max.get()));
+        }
+        let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
+        let candidates = self.pool.candidates(base_fee, space).await;
+        let is_new = |one: &&Transaction| used_nonces.get(&one.body.sender) < Some(&one.body.nonce);
+        let mut transactions = candidates
+            .iter()
+            .map(PoolTransaction::transaction)
+            .filter(is_new)
+            .cloned();
+        let proposer = if draft.seal.is_work() {
+            self.miner
+        } else {
+            self.proposer
+        };
+        let proposer = proposer.expect("the engine asks only for blocks that the node can seal");
+        let proposal = self
+            .executor
+            .build_unsealed(draft, proposer, evidence, &mut transactions);
+        Ok(Event::BuiltUnsealed(proposal.map_err(Halt::Build)?.block))
+    }
+
+    fn check_branch(&mut self, ancestors: &[Arc<Block>], body: &FullBlock) -> Result<Event, Halt> {
+        let (block, height) = (body.block.id(), body.block.header.height);
+        let start = Instant::now();
+        let checked = self
+            .executor
+            .validate_branch(ancestors, body)
+            .map_err(Halt::Validate)?;
+        self.metrics.chain.observe_execution(start.elapsed());
+        let is_valid = match checked {
+            Ok(()) => Some(true),
+            Err(reason) => {
+                tracing::warn!(%height, %block, %reason, "block refused");
+                matches!(reason, CheckError::Invalid(_)).then_some(false)
+            }
+        };
+        Ok(Event::BranchChecked { block, is_valid })
     }
 
     /// Returns the best transactions of the mempool. Evicts those that the application rejects.
@@ -217,7 +292,10 @@ impl Execution {
             // durable.
             let _ = self
                 .events
-                .send(Event::Finalized { next, has_pending })
+                .send(Event::Finalized {
+                    next: Box::new(next),
+                    has_pending,
+                })
                 .await;
         }
         // If the committer has stopped, it has reported the error.
@@ -265,18 +343,13 @@ pub(super) fn update_metrics(metrics: &Metrics, batch: &CommitBatch, validators:
         .map(Transaction::encoded_bytes);
     let bytes = bytes.map(ByteCount::get).sum();
     consensus.set_block_size(ByteCount::new(bytes));
-    let (round, missing) = match &batch.certificate {
-        Certificate::Solo { .. } => (Round::FIRST, 0),
-        Certificate::Quorum { round, signers, .. } => {
-            let absent = validators
-                .indexes()
-                .filter(|index| !signers.contains(*index));
-            let power = absent.filter_map(|index| validators.get(index));
-            (*round, power.map(|validator| validator.power.get()).sum())
-        }
-    };
+    let signed = batch
+        .certificate
+        .signers()
+        .map(|signers| signers.power(validators));
+    let missing = signed.map_or(0, |signed| validators.total_power().get() - signed.get());
     consensus.set_validators(validators.count());
-    consensus.set_round(round);
+    consensus.set_round(batch.certificate.round());
     consensus.set_missing_power(VotingPower::new(missing));
 }
 

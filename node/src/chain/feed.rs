@@ -1,12 +1,14 @@
-//! Feed of final *and* durable blocks for readers.
+//! Feed of final *and* durable blocks for readers, and the best branch above them.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use pyralog_chain::{ProvableState, Rules};
+use pyralog_primitives::block::Block;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::ChainState;
-use pyralog_primitives::{BlockId, Height, StateRoot, TimestampMs};
+use pyralog_primitives::transaction::Transaction;
+use pyralog_primitives::{BlockId, Height, StateRoot, TimestampMs, TransactionId};
 use tokio::sync::watch;
 
 /// Number of cached blocks for readers that are up to date. Too low: a slightly late
@@ -33,11 +35,36 @@ pub(crate) struct RecentBlock {
     pub(crate) receipts: Vec<Receipt>,
 }
 
+/// Block of the best branch that may not be final.
+pub(crate) struct BranchBlock {
+    pub(crate) block: Arc<Block>,
+    /// Ids of its transactions, computed when a reader first needs them.
+    ids: OnceLock<BTreeSet<TransactionId>>,
+}
+
+impl BranchBlock {
+    pub(crate) fn height(&self) -> Height {
+        self.block.header.height
+    }
+
+    pub(crate) fn contains(&self, id: TransactionId) -> bool {
+        let ids = || {
+            self.block
+                .transactions
+                .iter()
+                .map(Transaction::id)
+                .collect()
+        };
+        self.ids.get_or_init(ids).contains(&id)
+    }
+}
+
 /// Notifies readers of each durable block. Readers pull blocks at their own pace: they
 /// never delay the chain, and nothing is queued for them.
 pub(crate) struct Feed {
     head: watch::Sender<Arc<ChainHead>>,
     recent: Mutex<VecDeque<Arc<RecentBlock>>>,
+    branch: Mutex<Vec<Arc<BranchBlock>>>,
 }
 
 impl Feed {
@@ -45,6 +72,7 @@ impl Feed {
         Self {
             head: watch::Sender::new(Arc::new(head)),
             recent: Mutex::default(),
+            branch: Mutex::default(),
         }
     }
 
@@ -53,6 +81,37 @@ impl Feed {
         let height = head.height;
         self.cache_receipts(Arc::new(RecentBlock { height, receipts }));
         self.head.send_replace(Arc::new(head));
+    }
+
+    /// Publishes the blocks up to the head that may not be durable, lowest first.
+    pub(crate) fn publish_branch(&self, blocks: Vec<Arc<Block>>) {
+        let mut branch = self.branch.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = |block: Arc<Block>| {
+            let known = branch
+                .iter()
+                .find(|known| Arc::ptr_eq(&known.block, &block));
+            known.cloned().unwrap_or_else(|| {
+                Arc::new(BranchBlock {
+                    block,
+                    ids: OnceLock::new(),
+                })
+            })
+        };
+        *branch = blocks.into_iter().map(entry).collect();
+    }
+
+    /// Returns the best branch. Its first blocks may be durable by now; it is empty if the chain has no forks.
+    pub(crate) fn branch(&self) -> Vec<Arc<BranchBlock>> {
+        self.branch
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// Returns the height of the best block, final or not.
+    pub(crate) fn best_height(&self) -> Height {
+        let best = self.branch().last().map(|block| block.height());
+        best.unwrap_or_default().max(self.head().height)
     }
 
     fn cache_receipts(&self, block: Arc<RecentBlock>) {

@@ -53,6 +53,15 @@ pub(super) fn log_rules(before: Option<&Rules>, rules: &Rules, validator: Option
     }) {
         tracing::info!("governance has changed a parameter; see `pyralog gov parameters`");
     }
+    let schedule = &config.consensus;
+    if before.is_some_and(|before| before.config.consensus.since != schedule.since) {
+        tracing::info!(consensus = %schedule.current.kind(), height = %schedule.since, "the consensus has changed");
+    }
+    if let Some(change) = schedule.scheduled
+        && before.is_none_or(|before| before.config.consensus.scheduled.is_none())
+    {
+        tracing::info!(consensus = %change.consensus.kind(), height = %change.height, "change of the consensus scheduled");
+    }
     let running = running_release();
     if let Some(upgrade) = config
         .scheduled_upgrade

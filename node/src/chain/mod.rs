@@ -37,6 +37,10 @@
 //! A node that is behind gets final blocks from `BlockServer` of a peer, and continues
 //! with step 4: see [`pyralog_sync`].
 //!
+//! Where the chain has forks, steps 1 to 3 differ: `Execution::build_unsealed` builds on the head, the driver
+//! signs the block or [`Miner`] finds its nonce, and peers fetch it whole for `Execution::check_branch`. See
+//! [`pyralog_forks`].
+//!
 //! Under `CometBFT`, `AbciThread` takes the place of all three threads.
 //!
 //! Votes go on while blocks are executed, and the next block is executed while the
@@ -50,11 +54,11 @@ mod clock;
 mod committer;
 mod consensus_data;
 mod driver_thread;
-mod engine;
 mod execution;
 mod feed;
 mod halt;
 mod membership;
+mod miner;
 mod proposal_delay;
 #[cfg(test)]
 mod tests;
@@ -66,7 +70,7 @@ use std::time::Duration;
 use pyralog_abci::ExternalApp;
 use pyralog_consensus::Engine;
 use pyralog_disk::Disk;
-use pyralog_driver::{ConsensusLogs, Driver, Executor, Now, Settings, Signer};
+use pyralog_driver::{ConsensusLogs, Driver, EngineSwitch, Executor, Now, Settings, Signer};
 use pyralog_p2p::Network;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -81,9 +85,9 @@ pub(crate) use clock::Clock;
 pub(crate) use committer::Committer;
 pub use consensus_data::ConsensusDataError;
 pub(crate) use consensus_data::{ConsensusData, open_consensus_data, retire_guard};
-pub(crate) use engine::{AnyEngine, block_interval};
 pub(crate) use feed::{ChainHead, Feed};
 pub use halt::Halt;
+pub(crate) use miner::{Miner, MinerSettings};
 pub(crate) use proposal_delay::proposal_delay;
 
 use crate::pool::PoolHandle;
@@ -114,6 +118,10 @@ pub(crate) struct ChainComponents<E, S, D, N> {
     /// ABCI application beside the ledger; `None` if the network has none.
     pub(crate) app: Option<ExternalApp>,
     pub(crate) engine: E,
+    /// Replaces the engine when governance changes the consensus.
+    pub(crate) engine_switch: EngineSwitch<E>,
+    /// `None` if the node does not mine.
+    pub(crate) miner: Option<Arc<Miner>>,
     pub(crate) signer: Option<S>,
     pub(crate) logs: ConsensusLogs<D>,
     /// `None` for a node without peers.
@@ -170,6 +178,7 @@ where
         let parts = (self.engine, self.signer, self.logs);
         let (mut driver, first) =
             Driver::start(self.settings, parts, executor.next_height_context(), now)?;
+        driver.set_engine_switch(self.engine_switch);
         if self.is_takeover {
             driver.on_takeover();
         }
@@ -187,9 +196,10 @@ where
             executor,
             app: self.app,
             proposer: self.proposer,
+            miner: self.miner.as_ref().map(|miner| miner.settings.recipient),
             skipped_upgrade: self.skipped_upgrade,
             pool: self.pool.clone(),
-            feed: self.feed,
+            feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
             events: events_in.clone(),
             commits,
@@ -201,6 +211,8 @@ where
             network: self.network,
             proposal_delay: ProposalDelay::new(self.proposal_delay),
             block_server,
+            miner: self.miner.clone(),
+            feed: self.feed,
             verifier: SyncVerifier::new(events_in.clone()),
             pool: self.pool,
             metrics: self.metrics,
@@ -209,18 +221,29 @@ where
             work: work_in,
             events: events_in,
         };
+        let mut threads = Vec::new();
+        if let Some(miner) = &self.miner {
+            threads.extend((0..miner.settings.thread_count).map(|index| {
+                let (miner, stop) = (Arc::clone(miner), self.stop.clone());
+                spawn("miner", move |_| {
+                    miner.run_thread(index, &stop);
+                    Ok(())
+                })
+            }));
+        }
         let inputs = DriverInputs {
             events,
             block_responses: served,
             stop: self.stop,
         };
-        Ok(vec![
+        threads.extend([
             spawn("driver", move |runtime| runtime.block_on(host.run(inputs))),
             spawn("execution", move |runtime| {
                 runtime.block_on(execution.run(work))
             }),
             spawn("committer", move |_| committer.run(blocks, &durable_events)),
-        ])
+        ]);
+        Ok(threads)
     }
 }
 

@@ -72,7 +72,15 @@ impl ProposalDelay {
 pub(crate) fn proposal_delay(consensus: &Consensus) -> Duration {
     match consensus {
         Consensus::Solo(_) => Duration::ZERO,
-        Consensus::Pbft(timing) | Consensus::Tendermint(timing) => {
+        Consensus::Raft(timing) => {
+            DELAY.min(Duration::from_millis(timing.election_timeout.get()) / TIMEOUT_DIVISOR)
+        }
+        // These have no proposals, but governance may change the consensus.
+        Consensus::Pow { .. }
+        | Consensus::Pos { .. }
+        | Consensus::PowPos { .. }
+        | Consensus::PosPowFallback { .. } => DELAY,
+        Consensus::Pbft(timing) | Consensus::Tendermint(timing) | Consensus::Zoned(timing) => {
             let timeout = Duration::from_millis(timing.timeout_propose.get());
             DELAY.min(timeout / TIMEOUT_DIVISOR)
         }

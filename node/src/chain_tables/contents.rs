@@ -10,6 +10,7 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::state::{AccountState, MissedBlocksState, NotarizationState, StateKey};
+use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_records::Anchor;
@@ -152,6 +153,18 @@ fn block_row(block: &Block) -> Row {
     ]
 }
 
+fn unfinalized_row(block: &Block, confirmations: usize) -> Result<Row, StorageError> {
+    let ids: Vec<_> = block.transactions.iter().map(Transaction::id).collect();
+    Ok(vec![
+        number(to_bigint(block.header.height)),
+        text(block.id()),
+        time(block.header.time),
+        text(block.header.proposer),
+        number(confirmations),
+        json(&ids)?,
+    ])
+}
+
 fn transaction_row(block: &Block, position: usize, receipt: &Receipt) -> Result<Row, StorageError> {
     let missing = || StorageError::new("a block has fewer transactions than receipts");
     let transaction = block.transactions.get(position).ok_or_else(missing)?;
@@ -188,6 +201,19 @@ pub(super) fn all_rows(
             for validator in validators(sources, view, height)? {
                 let row = missed_blocks_row(validator.address, view, height)?;
                 if visit(row).is_break() {
+                    break;
+                }
+            }
+            return Ok(());
+        }
+        ChainTable::UnfinalizedBlocks => {
+            let branch = (sources.branch)();
+            let above = branch
+                .iter()
+                .enumerate()
+                .filter(|(_, block)| block.header.height > height);
+            for (index, block) in above {
+                if visit(unfinalized_row(block, branch.len() - 1 - index)?).is_break() {
                     break;
                 }
             }

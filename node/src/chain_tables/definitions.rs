@@ -32,9 +32,10 @@ pub(super) enum ChainTable {
     Votes,
     Parameters,
     Supply,
+    UnfinalizedBlocks,
 }
 
-const ALL: [ChainTable; 16] = [
+const ALL: [ChainTable; 17] = [
     ChainTable::Blocks,
     ChainTable::Transactions,
     ChainTable::Events,
@@ -51,6 +52,7 @@ const ALL: [ChainTable; 16] = [
     ChainTable::Votes,
     ChainTable::Parameters,
     ChainTable::Supply,
+    ChainTable::UnfinalizedBlocks,
 ];
 
 const TIME: ColumnType = ColumnType::Timestamptz(None);
@@ -88,6 +90,7 @@ impl ChainTable {
             Self::Votes => "votes",
             Self::Parameters => "parameters",
             Self::Supply => "supply",
+            Self::UnfinalizedBlocks => "unfinalized_blocks",
         }
     }
 
@@ -117,6 +120,14 @@ impl ChainTable {
                 ("proposer", Text, false),
                 ("parent", Text, true),
                 ("transaction_count", Int4, false),
+            ],
+            Self::UnfinalizedBlocks => vec![
+                ("height", Int8, false),
+                ("id", Text, false),
+                ("time", TIME, false),
+                ("proposer", Text, false),
+                ("confirmations", Int8, false),
+                ("transaction_ids", Jsonb, false),
             ],
             Self::Transactions => vec![
                 ("height", Int8, false),

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use pyralog_api::PeerView;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::Height;
+use pyralog_primitives::block::Block;
 use pyralog_session::{ExternalRows, ExternalSchema, ExternalTables, WeakDatabase};
 use pyralog_sql::query::StorageError;
 use pyralog_store::Store;
@@ -41,6 +42,8 @@ pub(crate) struct ChainTables {
 pub(crate) struct Sources {
     pub(crate) store: Arc<Store>,
     pub(crate) genesis: Genesis,
+    /// Returns the blocks up to the head that may not be final, lowest first.
+    pub(crate) branch: Box<dyn Fn() -> Vec<Arc<Block>> + Send + Sync>,
     /// Returns the connected peers.
     pub(crate) peers: Box<dyn Fn() -> Vec<PeerView> + Send + Sync>,
     /// Database, for its anchors. It refers to these tables.

@@ -149,8 +149,11 @@ impl ChainRows {
 
     /// Returns the height of the rows.
     fn height(&self, table: ChainTable, asked: Option<u64>) -> Result<Height, StorageError> {
-        if asked.is_some() && table == ChainTable::Peers {
-            let message = "chain.peers has only the peers of now; leave AS OF HEIGHT out";
+        if asked.is_some() && matches!(table, ChainTable::Peers | ChainTable::UnfinalizedBlocks) {
+            let message = format!(
+                "chain.{} has no history; leave AS OF HEIGHT out",
+                table.name()
+            );
             return Err(StorageError::new(message));
         }
         Ok(asked.map_or(self.latest, Height::new))

@@ -32,6 +32,7 @@ fn chain_tables() -> (ChainTables, TempDir) {
     let tables = ChainTables::new(Sources {
         store: Arc::clone(replica.store()),
         genesis,
+        branch: Box::new(Vec::new),
         peers: Box::new(Vec::new),
         database: open_database(directory.path()).downgrade(),
     });

@@ -16,7 +16,7 @@ use super::admin::AdminToken;
 use super::app_query::AppQueries;
 use super::query::QueryService;
 use super::subscriptions::SubscriptionBudget;
-use crate::chain::{ChainHead, Feed};
+use crate::chain::{ChainHead, Feed, Miner};
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
 
@@ -37,6 +37,8 @@ pub(crate) struct RpcContext {
     pub(crate) syncing: Arc<SyncStatus>,
     /// `None` if peer-to-peer networking is disabled.
     pub(crate) peers: Option<SwarmHandle>,
+    /// `None` if the node does not mine.
+    pub(crate) miner: Option<Arc<Miner>>,
     /// SQL database; `None` if it is disabled.
     pub(crate) queries: Option<QueryService>,
     /// ABCI application; `None` if the network has none.

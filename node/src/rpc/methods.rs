@@ -7,10 +7,11 @@ use jsonrpsee::core::SubscriptionResult;
 use jsonrpsee::types::ErrorObjectOwned;
 use jsonrpsee::{Extensions, PendingSubscriptionSink};
 use pyralog_api::{
-    AbciQueryResult, AccountView, BlockView, Cursor, EntriesView, EventFilter, GenesisView, Hex,
-    NodeStatus, PeersView, PyralogServer, QueryFormat, QueryResult, ReceiptView, RpcError,
-    ShieldedActionsView, SimulationResult, StateView, StatementsView, Subject, SubmitOutcome,
-    SubmitResponse, TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
+    AbciQueryResult, AccountView, BlockView, ConfirmationsView, Cursor, EntriesView, EventFilter,
+    GenesisView, Hex, MiningJobView, NodeStatus, PeersView, PyralogServer, QueryFormat,
+    QueryResult, ReceiptView, RpcError, ShieldedActionsView, SimulationResult, StateView,
+    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
+    WaitFor, WorkChallenge,
 };
 use pyralog_primitives::action::{Key, Name, Value as ActionValue};
 use pyralog_primitives::chain_proof::ChainProof;
@@ -19,7 +20,7 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
 };
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
@@ -85,6 +86,32 @@ impl PyralogServer for RpcHandler {
     ) -> RpcResult<TransactionStatus> {
         let wait_for = wait_for.unwrap_or_default();
         Ok(wait::wait(&self.0, transaction, timeout, wait_for).await?)
+    }
+
+    async fn confirmations(
+        &self,
+        transaction: TransactionId,
+    ) -> RpcResult<Option<ConfirmationsView>> {
+        self.read_blocking(move |context| reads::confirmations(context, transaction))
+            .await
+    }
+
+    async fn mining_job(&self) -> RpcResult<Option<MiningJobView>> {
+        let job = self.0.miner.as_ref().and_then(|miner| miner.job());
+        Ok(job.map(|(height, job)| MiningJobView {
+            height,
+            seed: job.seed,
+            target: Hash::new(job.target.to_bytes()),
+            difficulty: job.target.difficulty(),
+        }))
+    }
+
+    async fn submit_nonce(&self, seed: Hash, nonce: WorkNonce) -> RpcResult<bool> {
+        Ok(self
+            .0
+            .miner
+            .as_ref()
+            .is_some_and(|miner| miner.submit(seed, nonce)))
     }
 
     async fn node_status(&self) -> RpcResult<NodeStatus> {

@@ -1,9 +1,10 @@
 //! Read methods: blocks, state, proofs.
 
 use pyralog_api::{
-    AccountView, BlockView, EntriesView, EntryView, Limits, NodeStatus, ReceiptView, RpcError,
-    RpcErrorKind, ShieldedActionsView, SimulationResult, StateView, StatementView, StatementsView,
-    Subject, ValidatorView, ValidatorsView, decode_state_value, failure_code,
+    AccountView, BlockView, ConfirmationsView, EntriesView, EntryView, Limits, NodeStatus,
+    ReceiptView, RpcError, RpcErrorKind, ShieldedActionsView, SimulationResult, StateView,
+    StatementView, StatementsView, Subject, ValidatorView, ValidatorsView, decode_state_value,
+    failure_code,
 };
 use pyralog_chain::Simulator;
 use pyralog_chain::membership::ValidatorState;
@@ -43,6 +44,7 @@ pub(super) async fn node_status(context: &RpcContext) -> NodeStatus {
     let counts = context.pool.counts().await.unwrap_or_default();
     let pending = counts.transactions + counts.uncommitted;
     let head = context.head();
+    let consensus = head.rules.config.consensus.current;
     NodeStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         chain_id: context.genesis.chain_id().to_string(),
@@ -50,8 +52,10 @@ pub(super) async fn node_status(context: &RpcContext) -> NodeStatus {
         consensus: if context.is_under_cometbft {
             "cometbft".to_owned()
         } else {
-            context.genesis.consensus().kind().to_string()
+            consensus.kind().to_string()
         },
+        finality: consensus.finality_text(),
+        head_height: context.feed.best_height(),
         height: head.height,
         block: head.block,
         time: head.time,
@@ -97,6 +101,27 @@ pub(super) fn receipt(context: &RpcContext, id: TransactionId) -> Result<Receipt
         failure: failure_code(&receipt),
         receipt,
     })
+}
+
+pub(super) fn confirmations(
+    context: &RpcContext,
+    id: TransactionId,
+) -> Result<Option<ConfirmationsView>, RpcError> {
+    // The branch first: a block leaves it only after it has reached the store.
+    let branch = context.feed.branch();
+    let location = context.store.transaction_location(id).map_err(read_error)?;
+    let in_branch = || {
+        branch
+            .iter()
+            .find(|block| block.contains(id))
+            .map(|block| block.height())
+    };
+    let height = location.map(|location| location.height).or_else(in_branch);
+    Ok(height.map(|height| ConfirmationsView {
+        height,
+        confirmations: context.feed.best_height().since(height).unwrap_or_default(),
+        is_final: location.is_some(),
+    }))
 }
 
 pub(super) fn account(context: &RpcContext, address: Address) -> Result<AccountView, RpcError> {

@@ -58,6 +58,7 @@ fn test_context() -> TestContext {
     let (_, stop) = watch::channel(false);
     let settings = Layers::new().load().unwrap().into_settings().rpc;
     let context = RpcContext {
+        miner: None,
         genesis,
         genesis_document: document,
         validator: None,

@@ -64,6 +64,8 @@ pub enum SyncMessage {
         /// Id of the request.
         request: RequestId,
     },
+    /// Responds with a block that is not final, on a chain with forks. No other channel fits whole blocks.
+    UnfinalizedBlock(Box<Block>),
 }
 
 impl Canonical for SyncMessage {

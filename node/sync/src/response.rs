@@ -10,7 +10,8 @@
 //!
 //! The node knows the validators of two heights. It verifies later blocks in advance if their headers
 //! name the last known set, and defers the rest of the response from the first block that names
-//! another. The caller must check that a block names the right set once its height is reached.
+//! another. The caller must check, once the height of a block is reached, that it names the right set
+//! and that its certificate meets the rule of the consensus.
 
 use std::sync::Arc;
 
@@ -20,10 +21,12 @@ use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::codec::{Canonical, DecodeError, List};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::merkle::MerkleRoot;
+use pyralog_primitives::mining::Target;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{BlockCount, BlockId, ByteCount, GenesisHash, Height};
+use pyralog_primitives::{BlockCount, BlockId, ByteCount, GenesisHash, HashCount, Height};
 
 use crate::message::{FinalBlock, FinalBlocks, RESPONSE_BYTES_MAX, RequestId};
 
@@ -222,7 +225,15 @@ impl BlocksResponse {
         if certificate.block_id() != block.id() {
             return Err(Violation::CertificateMismatch);
         }
-        let certificate = verify_certificate(certificate, self.genesis, set, &Ed25519);
+        // The weakest rule of any consensus, because the one of a later height is not known yet.
+        let rule = match certificate {
+            Certificate::Work { .. } => FinalityRule::Work {
+                target_max: Target::from_difficulty(HashCount::new(1)),
+                confirmations: BlockCount::new(1),
+            },
+            _ => FinalityRule::Majority,
+        };
+        let certificate = verify_certificate(certificate, self.genesis, rule, set, &Ed25519);
         let certificate = certificate.map_err(Violation::Certificate)?;
         Ok(CertifiedBlock { block, certificate })
     }

@@ -515,6 +515,14 @@ impl<T> BlockSync<T> {
         Some(peer)
     }
 
+    /// Returns the block of this height, if it is ready.
+    pub fn ready_block(&self, height: Height) -> Option<&T> {
+        match self.blocks.get(&height)? {
+            BlockState::Ready(ready) => Some(&ready.block),
+            _ => None,
+        }
+    }
+
     /// Removes and returns the block of this height, if it is ready.
     pub fn take_block(&mut self, height: Height) -> Option<T> {
         self.advance(height);

@@ -4,6 +4,7 @@ use pyralog_primitives::action::{Name, Value};
 use pyralog_primitives::block::receipts_root;
 use pyralog_primitives::chain_proof::{ChainProof, ChainProofError, Claim};
 use pyralog_primitives::codec::{Bytes, Canonical, List};
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::merkle::MountainRange;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::state_proof::{FoundLeaf, StateProof, hash_leaf};
@@ -35,13 +36,13 @@ fn receipts_and_state_are_proved_by_a_file() {
         place: place.clone(),
     };
     let root = StateRoot::ZERO;
-    let proven = proof_file(claim, root, &receipts).verify(genesis, &set);
+    let proven = proof_file(claim, root, &receipts).verify(&TrustRoot::byzantine(genesis, &set));
     assert_eq!(proven, before);
     let lie = Claim::Receipt {
         receipt: samples::failed_receipt(),
         place,
     };
-    let refused = proof_file(lie, root, &receipts).verify(genesis, &set);
+    let refused = proof_file(lie, root, &receipts).verify(&TrustRoot::byzantine(genesis, &set));
     assert!(matches!(refused, Err(ChainProofError::Inclusion(_))));
 
     let account = StateKey::Account {
@@ -60,7 +61,7 @@ fn receipts_and_state_are_proved_by_a_file() {
     let root = StateRoot::new(Hash::new(leaf));
     let state = |proof: StateProof| {
         let file = proof_file(Claim::State { proof }, root, &receipts);
-        file.verify(genesis, &set)
+        file.verify(&TrustRoot::byzantine(genesis, &set))
     };
     let there = proof(
         &account,
@@ -94,7 +95,7 @@ fn receipts_and_state_are_proved_by_a_file() {
 fn events_and_journal_entries_are_proved_by_a_file() {
     let (genesis, set) = (samples::genesis(), samples::validators());
     let before = Ok(Height::new(41));
-    let check = |file: &ChainProof| file.verify(genesis, &set);
+    let check = |file: &ChainProof| file.verify(&TrustRoot::byzantine(genesis, &set));
 
     let file = samples::event_proof();
     assert_eq!(check(&file), before);
@@ -155,20 +156,23 @@ fn invalid_proof_file_reports_the_cause() {
         samples::event_proof(),
         samples::journal_proof(),
     ] {
-        assert_eq!(file.verify(genesis, &set).err(), None);
+        assert_eq!(
+            file.verify(&TrustRoot::byzantine(genesis, &set)).err(),
+            None
+        );
         check_bit_flips(&file);
     }
     let file = samples::chain_proof();
-    let refused = file.verify(GenesisHash::ZERO, &set);
+    let refused = file.verify(&TrustRoot::byzantine(GenesisHash::ZERO, &set));
     assert!(matches!(refused, Err(ChainProofError::WrongNetwork { .. })));
-    let refused = file.verify(genesis, &samples::solo_validator());
+    let refused = file.verify(&TrustRoot::byzantine(genesis, &samples::solo_validator()));
     assert!(matches!(
         refused,
         Err(ChainProofError::ValidatorSetMismatch { .. })
     ));
     let mut other_block = file.clone();
     other_block.header.proposer = samples::key(14).public_key().address();
-    let refused = other_block.verify(genesis, &set);
+    let refused = other_block.verify(&TrustRoot::byzantine(genesis, &set));
     assert!(matches!(
         refused,
         Err(ChainProofError::BlockMismatch { .. })
@@ -176,7 +180,7 @@ fn invalid_proof_file_reports_the_cause() {
     let mut other_height = file.clone();
     let higher = file.header.height.next().unwrap();
     other_height.certificate = samples::quorum_certificate(higher, file.header.id());
-    let refused = other_height.verify(genesis, &set);
+    let refused = other_height.verify(&TrustRoot::byzantine(genesis, &set));
     assert!(matches!(
         refused,
         Err(ChainProofError::BlockMismatch { .. })
@@ -194,7 +198,10 @@ fn check_bit_flips(file: &ChainProof) {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         if let Ok(file) = ChainProof::decode(&flipped) {
-            assert!(file.verify(genesis, &set).is_err(), "bit {bit}");
+            assert!(
+                file.verify(&TrustRoot::byzantine(genesis, &set)).is_err(),
+                "bit {bit}"
+            );
         }
     }
 }

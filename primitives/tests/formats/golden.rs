@@ -12,6 +12,7 @@ use pyralog_primitives::SignBytes;
 use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::finality::{FinalityRule, TrustRoot};
 use pyralog_primitives::merkle::{ConsistencyProof, InclusionProof};
 use pyralog_primitives::receipt::{Event, Receipt, ReceiptSummary};
 use pyralog_primitives::state::{
@@ -204,9 +205,20 @@ fn samples_are_valid() {
         Ok(())
     );
     let certificate = block.parent_certificate.as_ref().unwrap();
-    assert_eq!(certificate.verify(genesis, &samples::validators()), Ok(()));
+    assert_eq!(
+        certificate.verify(genesis, FinalityRule::Supermajority, &samples::validators()),
+        Ok(())
+    );
     let solo = samples::solo_certificate(Height::FIRST, block.id());
-    assert_eq!(solo.verify(genesis, &samples::solo_validator()), Ok(()));
-    let proven = samples::chain_proof().verify(genesis, &samples::validators());
+    assert_eq!(
+        solo.verify(
+            genesis,
+            FinalityRule::Supermajority,
+            &samples::solo_validator()
+        ),
+        Ok(())
+    );
+    let proven =
+        samples::chain_proof().verify(&TrustRoot::byzantine(genesis, &samples::validators()));
     assert_eq!(proven, Ok(block.header.height));
 }

@@ -4,6 +4,7 @@ use pyralog_primitives::action::{Action, Name, VALUE_BYTES_MAX, Value};
 use pyralog_primitives::block::{Block, BlockError, evidence_root};
 use pyralog_primitives::certificate::{Certificate, CertificateError, Signers};
 use pyralog_primitives::codec::{BoundError, Canonical, DecodeError, List};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::transaction::{
     SignError, TRANSACTION_BYTES_MAX, Transaction, TransactionBody, TransactionError,
 };
@@ -260,7 +261,8 @@ fn changed_certificate(change: impl FnOnce(&mut Signers, &mut Vec<Signature>)) -
 #[test]
 fn invalid_certificate_reports_the_cause() {
     let (genesis, set) = (samples::genesis(), samples::validators());
-    let verify = |certificate: Certificate| certificate.verify(genesis, &set);
+    let verify =
+        |certificate: Certificate| certificate.verify(genesis, FinalityRule::Supermajority, &set);
     assert_eq!(verify(changed_certificate(|_, _| ())), Ok(()));
 
     let swapped = verify(changed_certificate(|_, signatures| signatures.swap(0, 1)));
@@ -286,7 +288,8 @@ fn invalid_certificate_reports_the_cause() {
         signatures.truncate(2);
     }));
     assert!(matches!(few, Err(CertificateError::NoQuorum { signed, .. }) if signed.get() == 270));
-    let other = changed_certificate(|_, _| ()).verify(other_genesis(), &set);
+    let other =
+        changed_certificate(|_, _| ()).verify(other_genesis(), FinalityRule::Supermajority, &set);
     assert!(matches!(other, Err(CertificateError::BadSignature(_))));
     let not_solo = verify(samples::solo_certificate(Height::FIRST, BlockId::ZERO));
     assert_eq!(not_solo, Err(CertificateError::NotSolo { count: 4 }));
@@ -308,7 +311,9 @@ fn signer_bitmap_must_match_its_set_exactly() {
             bytes.len() + (signatures as usize - 3) * Signature::BYTES,
             7,
         );
-        Certificate::decode(&bytes).unwrap().verify(genesis, &set)
+        Certificate::decode(&bytes)
+            .unwrap()
+            .verify(genesis, FinalityRule::Supermajority, &set)
     };
     let good = encoded[bitmap_at + 4];
     assert_eq!(verify(&[good], 3), Ok(()));
@@ -324,13 +329,21 @@ fn solo_certificate_needs_a_single_validator() {
     let (genesis, set) = (samples::genesis(), samples::solo_validator());
     let value = samples::block().id();
     let good = samples::solo_certificate(Height::FIRST, value);
-    assert_eq!(good.verify(genesis, &set), Ok(()));
+    assert_eq!(
+        good.verify(genesis, FinalityRule::Supermajority, &set),
+        Ok(())
+    );
     let bytes = good.encode();
     for bit in 0..bytes.len() * 8 {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         if let Ok(certificate) = Certificate::decode(&flipped) {
-            assert!(certificate.verify(genesis, &set).is_err(), "bit {bit}");
+            assert!(
+                certificate
+                    .verify(genesis, FinalityRule::Supermajority, &set)
+                    .is_err(),
+                "bit {bit}"
+            );
         }
     }
 }
@@ -342,7 +355,11 @@ fn flipped_bit_invalidates_a_certificate() {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         if let Ok(certificate) = Certificate::decode(&flipped) {
-            let verdict = certificate.verify(samples::genesis(), &samples::validators());
+            let verdict = certificate.verify(
+                samples::genesis(),
+                FinalityRule::Supermajority,
+                &samples::validators(),
+            );
             assert!(verdict.is_err(), "bit {bit}");
         }
     }

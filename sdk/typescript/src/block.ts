@@ -59,6 +59,11 @@ export function verifyCertificate(
 ): t.Validator[] {
   const { height } = header;
   ensure(header.genesis === genesis, "wrong_network", `the header is of network ${header.genesis}, not ${genesis}`);
+  ensure(
+    "solo" in certificate || "quorum" in certificate,
+    "unsupported_certificate",
+    "this library does not verify proof of work or proof of stake; use `pyralog light`",
+  );
   const { kind, round, signers, signatures, ...signed } =
     "solo" in certificate
       ? {

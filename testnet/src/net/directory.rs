@@ -126,6 +126,14 @@ impl NetDirectory {
         self.0.join(node.to_string())
     }
 
+    /// Returns the directory of the cluster of a zone, given its first node.
+    pub(crate) fn zone(&self, first: NodeName) -> PathBuf {
+        self.0.join(format!(
+            "zone-{}",
+            first.number() / super::options::ZONE_SIZE
+        ))
+    }
+
     pub(crate) fn log(&self, node: NodeName) -> PathBuf {
         self.0.join(format!("{node}.log"))
     }

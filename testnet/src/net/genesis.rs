@@ -1,11 +1,12 @@
 //! Genesis document of a network.
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
-use pyralog_genesis::{ConsensusKind, Genesis, GenesisErrors};
+use pyralog_genesis::{ConsensusKind, Genesis, GenesisErrors, MembershipKind};
 use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
 use pyralog_primitives::{Amount, SignBytes, TimestampMs};
 
 use super::names::{NetName, NodeName};
+use super::options::{HASH_RATE, signer_of};
 use super::secrets::validator_key;
 
 /// Initial balance of each development account.
@@ -28,19 +29,31 @@ pub(crate) fn document(
     time: TimestampMs,
 ) -> Result<(String, Genesis), GenesisErrors> {
     let chain_id = net.chain_id();
+    let kind_line = format!("kind = \"{consensus}\"\n");
     let mut text = new_document(&NewDocument {
         chain_id: chain_id.clone(),
         time,
         consensus,
-        membership: None,
+        membership: consensus
+            .has_attestations()
+            .then_some(MembershipKind::Stake),
     })
+    .replacen(
+        &kind_line,
+        &(kind_line.clone() + &timing(consensus, validators.len())),
+        1,
+    )
     .replacen(LIFETIME_DEFAULT, LIFETIME_BLOCKS, 1);
     for index in 0..DEVELOPMENT_ACCOUNT_COUNT {
         let index = AccountIndex::new(index).expect("there are few accounts of development");
         let address = development_key(index).public_key().address();
         text.push_str(&account_entry(&address, BALANCE));
     }
-    for validator in validators {
+    // Proof of work has only miners, and the machines of a zone share one key.
+    let signers = validators
+        .iter()
+        .filter(|name| signer_of(consensus, **name) == Some(**name));
+    for validator in signers {
         let key = validator_key(net, *validator);
         let public_key = key.public_key();
         let possession = key.sign(&SignBytes::proof_of_possession(
@@ -53,6 +66,27 @@ pub(crate) fn document(
     }
     let genesis = Genesis::parse(&text)?;
     Ok((text, genesis))
+}
+
+/// Returns the lines that make a chain with forks final within seconds.
+fn timing(consensus: ConsensusKind, miner_count: usize) -> String {
+    let mining = format!(
+        "mining_interval = \"500ms\"\nretarget_blocks = 32\ndifficulty_min = {}\n",
+        HASH_RATE * miner_count as u64 / 4
+    );
+    let (slots, confirmations) = (
+        "slot_duration = \"500ms\"\nepoch_slots = 2\n",
+        "confirmations = 12\n",
+    );
+    match consensus {
+        ConsensusKind::Pow => mining + confirmations,
+        ConsensusKind::Pos => slots.to_owned(),
+        ConsensusKind::PowPos => mining + slots,
+        ConsensusKind::PosPowFallback => {
+            mining + slots + confirmations + "fallback_delay = \"15s\"\n"
+        }
+        _ => String::new(),
+    }
 }
 
 #[cfg(test)]
@@ -89,6 +123,10 @@ mod tests {
             (ConsensusKind::Solo, 1),
             (ConsensusKind::Pbft, 4),
             (ConsensusKind::Tendermint, 64),
+            (ConsensusKind::Raft, 3),
+            (ConsensusKind::Pos, 4),
+            (ConsensusKind::PowPos, 4),
+            (ConsensusKind::PosPowFallback, 4),
         ] {
             let (_, genesis) = document(&net, kind, &validators(count), time).unwrap();
             assert!(genesis.is_development());

@@ -6,11 +6,15 @@
 
 use std::path::Path;
 
+use pyralog_genesis::{Consensus, ConsensusKind};
+
 use super::addresses::{METRICS_PORT, P2P_PORT, RPC_PORT, socket};
 use super::directory::NetDirectory;
 use super::error::NetError;
 use super::names::{NodeName, Role};
+use super::options::{HASH_RATE, Options, signer_of};
 use super::record::Node;
+use super::secrets::validator_key;
 
 /// Default settings. All nodes are on one machine, so the limits per address would
 /// prevent them from connecting. RPC clients are local too.
@@ -32,19 +36,41 @@ pub(crate) fn arguments(
     nodes: &[Node],
     at: usize,
     directory: &NetDirectory,
-    settings: &[String],
+    options: &Options,
 ) -> Result<Vec<String>, NetError> {
-    let node = &nodes[at];
+    let (node, settings) = (&nodes[at], options.settings.as_slice());
+    let signer = signer_of(options.consensus, node.name);
     let mut args = vec![
         "--home".to_owned(),
         path_to_text(&directory.home(node.name))?,
     ];
     args.extend(["--genesis".to_owned(), path_to_text(&directory.genesis())?]);
-    if node.name.role() == Role::Validator {
+    if signer.is_some() {
         args.extend(["--validator-key".to_owned(), node.name.to_string()]);
         args.extend([
             "--password-file".to_owned(),
             path_to_text(&directory.password())?,
+        ]);
+    }
+    if let Some(first) = signer.filter(|_| options.consensus == ConsensusKind::Zoned) {
+        let member = format!("member-{}", node.name.number() - first.number() + 1);
+        args.extend([
+            "--failover".to_owned(),
+            path_to_text(&directory.zone(first).join(member))?,
+        ]);
+    }
+    if node.name.role() == Role::Validator
+        && Consensus::with_defaults(options.consensus)
+            .mining()
+            .is_some()
+    {
+        let recipient = validator_key(&options.name, node.name)
+            .public_key()
+            .address();
+        args.extend([
+            "--mine=1".to_owned(),
+            format!("--mine-to={recipient}"),
+            format!("--mine-rate-max={HASH_RATE}"),
         ]);
     }
     let many = (nodes.len() > MANY_NODES).then_some(INBOUND);
@@ -110,13 +136,13 @@ mod tests {
     use crate::net::addresses::Subnet;
     use crate::net::directory::BaseDirectory;
     use crate::net::names::NetName;
-    use crate::net::options::Options;
     use crate::net::secrets::peer_key;
 
     fn arguments_of(name: &str, settings: &[&str]) -> Vec<String> {
         let net: NetName = "net".parse().unwrap();
         let options = Options {
             full_nodes: 3,
+            settings: settings.iter().map(|&text| text.to_owned()).collect(),
             ..Options::new(net.clone())
         };
         let subnet = Subnet::of([127, 0, 9, 0].into());
@@ -134,8 +160,7 @@ mod tests {
         let directory = BaseDirectory::resolve(Some(Path::new("/base")))
             .unwrap()
             .net_directory(&net);
-        let settings: Vec<String> = settings.iter().map(|&text| text.to_owned()).collect();
-        arguments(&nodes, at.unwrap(), &directory, &settings).unwrap()
+        arguments(&nodes, at.unwrap(), &directory, &options).unwrap()
     }
 
     fn value<'a>(args: &'a [String], key: &str) -> Option<&'a str> {

@@ -13,6 +13,23 @@ pub const VALIDATOR_COUNT_MAX: u8 = 64;
 /// machine suffices for far fewer.
 pub const NODE_COUNT_MAX: u8 = 254;
 
+/// Number of machines in a zone: the smallest cluster that survives the loss of one.
+pub(crate) const ZONE_SIZE: u8 = 3;
+/// Hashes per second of a miner. Too high: miners take the processor from the other work of the nodes.
+pub(crate) const HASH_RATE: u64 = 20_000;
+
+/// Returns the node whose consensus key a node has; `None` if it has none.
+pub(crate) fn signer_of(consensus: ConsensusKind, node: NodeName) -> Option<NodeName> {
+    match (node.role(), consensus) {
+        (Role::Full, _) | (_, ConsensusKind::Pow) => None,
+        (_, ConsensusKind::Zoned) => Some(NodeName::new(
+            Role::Validator,
+            node.number() - node.number() % ZONE_SIZE,
+        )),
+        _ => Some(node),
+    }
+}
+
 /// Settings that the network assigns to each node.
 const ASSIGNED_SETTINGS: [&str; 6] = [
     "rpc.listen",
@@ -30,7 +47,7 @@ pub struct Options {
     pub name: NetName,
     /// Directory of networks; `None` for the default one.
     pub base: Option<PathBuf>,
-    /// Number of validators.
+    /// Number of validators; of miners under `pow`, and of zones under `zoned`.
     pub validators: u8,
     /// Number of full nodes.
     pub full_nodes: u8,
@@ -84,12 +101,13 @@ impl Options {
 
     /// Validates the options.
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
-        let nodes = u16::from(self.validators) + u16::from(self.full_nodes);
-        if self.validators == 0 {
+        let validators = self.validator_node_count();
+        let nodes = u16::from(validators) + u16::from(self.full_nodes);
+        if validators == 0 {
             return Err(OptionsError::NoValidator);
         }
-        if self.validators > VALIDATOR_COUNT_MAX {
-            return Err(OptionsError::TooManyValidators(self.validators));
+        if validators > VALIDATOR_COUNT_MAX {
+            return Err(OptionsError::TooManyValidators(validators));
         }
         if nodes > u16::from(NODE_COUNT_MAX) {
             return Err(OptionsError::TooManyNodes(nodes));
@@ -115,10 +133,17 @@ impl Options {
         Ok(())
     }
 
+    fn validator_node_count(&self) -> u8 {
+        match self.consensus {
+            ConsensusKind::Zoned => self.validators.saturating_mul(ZONE_SIZE),
+            _ => self.validators,
+        }
+    }
+
     /// Returns the names of the validators.
     pub(crate) fn validator_names(&self) -> Vec<NodeName> {
         let name = |number| NodeName::new(Role::Validator, number);
-        (0..self.validators).map(name).collect()
+        (0..self.validator_node_count()).map(name).collect()
     }
 
     /// Returns the names of all nodes, validators first.

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use super::Net;
 use super::error::NetError;
 use super::names::{NetName, NodeName, Role};
+use super::options::ZONE_SIZE;
 use super::process::ProcessState;
 use super::rpc_client::client;
 use super::table::{Side, table};
@@ -99,7 +100,16 @@ impl NetStatus {
         let syncing = status.map(|status| if status.syncing { "yes" } else { "no" });
         [
             row.name.to_string(),
-            row.name.role().to_string(),
+            match (row.name.role(), self.consensus) {
+                (Role::Validator, ConsensusKind::Pow) => "miner".to_owned(),
+                // A standby reports no validator.
+                (Role::Validator, ConsensusKind::Zoned)
+                    if status.is_none_or(|status| status.validator.is_none()) =>
+                {
+                    "standby".to_owned()
+                }
+                (role, _) => role.to_string(),
+            },
             row.state.to_string(),
             or_nothing(status.map(|status| status.height.to_string())),
             or_nothing(status.map(|status| status.peers.to_string())),
@@ -119,9 +129,18 @@ impl fmt::Display for NetStatus {
         let (validators, full) = (count(Role::Validator), count(Role::Full));
         let plural = |count| if count == 1 { "" } else { "s" };
         write!(f, "network {}: {}, ", self.name, self.consensus)?;
-        write!(f, "{validators} validator{}", plural(validators))?;
+        let (count, noun) = match self.consensus {
+            ConsensusKind::Pow => (validators, "miner"),
+            ConsensusKind::Zoned => (validators / usize::from(ZONE_SIZE), "zone"),
+            _ => (validators, "validator"),
+        };
+        write!(f, "{count} {noun}{}", plural(count))?;
         if full > 0 {
             write!(f, ", {full} full node{}", plural(full))?;
+        }
+        let mut statuses = self.rows.iter().filter_map(NodeRow::status);
+        if let Some(status) = statuses.find(|status| !status.finality.is_empty()) {
+            write!(f, "\nfinal: {}", status.finality)?;
         }
         let rows: Vec<[String; 8]> = self.rows.iter().map(|row| self.row(row)).collect();
         let headings = [

@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_api::PyralogClient;
+use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::TimestampMs;
 use tokio::time::{Instant, sleep};
 
 use super::Net;
-use super::addresses::{Subnet, is_free};
+use super::addresses::{RPC_PORT, Subnet, ZONE_PORT, is_free, socket};
 use super::directory::{BaseDirectory, Lock, NetDirectory, make_directory};
 use super::error::NetError;
 use super::genesis::document;
-use super::names::{NetName, Role};
+use super::names::Role;
 use super::node_arguments::{arguments, path_to_text};
-use super::options::Options;
+use super::options::{Options, ZONE_SIZE, signer_of};
 use super::process::{ProcessId, ProcessState};
 use super::record::{Node, Record, write_file_atomically};
 use super::rpc_client::client;
@@ -213,7 +214,7 @@ fn nodes(
         })
         .collect();
     for at in 0..nodes.len() {
-        nodes[at].args = arguments(&nodes, at, directory, &options.settings)?;
+        nodes[at].args = arguments(&nodes, at, directory, options)?;
     }
     Ok(nodes)
 }
@@ -224,24 +225,60 @@ fn write(record: &Record, directory: &NetDirectory, document: &str) -> Result<()
     write_file_atomically(&directory.genesis(), document, 0o644)?;
     write_file_atomically(&directory.password(), &format!("{PASSWORD}\n"), 0o600)?;
     for node in &record.nodes {
-        write_home(&record.name, node, directory)?;
+        write_home(record, node, directory)?;
+    }
+    if record.consensus == ConsensusKind::Zoned {
+        let validators = record
+            .nodes
+            .iter()
+            .filter(|node| node.name.role() == Role::Validator);
+        for zone in validators.collect::<Vec<_>>().chunks(ZONE_SIZE.into()) {
+            create_zone(zone, &record.program, directory)?;
+        }
     }
     record.write(&directory.record())
 }
 
-fn write_home(net: &NetName, node: &Node, directory: &NetDirectory) -> Result<(), NetError> {
+fn write_home(record: &Record, node: &Node, directory: &NetDirectory) -> Result<(), NetError> {
+    let net = &record.name;
     let home = directory.home(node.name);
     let chain = home.join(net.chain_id().as_str());
     make_directory(&chain)?;
     let key = node_key_text(net, node.name);
     write_file_atomically(&chain.join("node.key"), &key, 0o600)?;
-    if node.name.role() == Role::Validator {
+    if let Some(signer) = signer_of(record.consensus, node.name) {
         let keys = home.join("keys");
         make_directory(&keys)?;
         let path = keys.join(format!("{}.json", node.name));
-        write_file_atomically(&path, &keystore(net, node.name)?, 0o600)?;
+        write_file_atomically(&path, &keystore(net, signer)?, 0o600)?;
     }
     Ok(())
+}
+
+/// Creates the cluster of a zone, with the command line that is beside the node program.
+fn create_zone(
+    zone: &[&Node],
+    node_program: &Path,
+    directory: &NetDirectory,
+) -> Result<(), NetError> {
+    let program = node_program.with_file_name("pyralog");
+    let mut command = std::process::Command::new(&program);
+    command
+        .args(["cluster", "create"])
+        .arg(directory.zone(zone[0].name));
+    for node in zone {
+        command.arg(format!(
+            "--member={},{}",
+            socket(node.ip, RPC_PORT),
+            socket(node.ip, ZONE_PORT)
+        ));
+    }
+    let created = command.output().and_then(|output| {
+        let error =
+            || std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned());
+        output.status.success().then_some(()).ok_or_else(error)
+    });
+    created.map_err(NetError::io("create a zone with", &program))
 }
 
 /// Returns a subnet that neither another program nor another network uses. Stopped

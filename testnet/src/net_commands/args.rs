@@ -29,7 +29,7 @@ pub(crate) struct NetworkArgs {
 pub(crate) struct UpArgs {
     #[command(flatten)]
     pub(crate) network: NetworkArgs,
-    /// Number of validators
+    /// Number of validators; of miners under pow, and of zones of three nodes under zoned
     #[arg(short = 'n', long, value_name = "N", default_value_t = 4)]
     pub(crate) validators: u8,
     /// Number of full nodes

@@ -1,6 +1,9 @@
 //! Consensus engines that can be simulated.
 
+use pyralog_driver::AnyEngine;
+use pyralog_genesis::{Consensus, ConsensusKind, RaftTiming};
 use pyralog_pbft::{Pbft, Settings};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{Address, DurationMs};
 use pyralog_sim::Protocol;
 use pyralog_solo::Solo;
@@ -50,6 +53,46 @@ impl Protocol for TendermintProtocol {
             resend_interval: SETTINGS.resend_interval,
         };
         Tendermint::new(settings, own)
+    }
+}
+
+/// Raft.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RaftProtocol;
+
+impl Protocol for RaftProtocol {
+    type Engine = AnyEngine;
+
+    fn name(&self) -> &'static str {
+        "raft"
+    }
+
+    fn finality_rule(&self) -> FinalityRule {
+        FinalityRule::Majority
+    }
+
+    fn new_engine(&self, own: Option<Address>) -> AnyEngine {
+        let timing = RaftTiming {
+            election_timeout: SETTINGS.round_timeout,
+            empty_block_interval: SETTINGS.block_interval,
+        };
+        AnyEngine::of(&Consensus::Raft(timing), own)
+    }
+}
+
+/// A consensus with forks, whose engine the driver of a complete node creates.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ForkProtocol(pub(super) ConsensusKind);
+
+impl Protocol for ForkProtocol {
+    type Engine = AnyEngine;
+
+    fn name(&self) -> &'static str {
+        self.0.as_str()
+    }
+
+    fn new_engine(&self, _own: Option<Address>) -> AnyEngine {
+        AnyEngine::Idle
     }
 }
 

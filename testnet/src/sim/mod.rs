@@ -20,7 +20,7 @@ use pyralog_sim::{
     Span, Violation,
 };
 
-use self::engines::{PbftProtocol, SoloProtocol, TendermintProtocol};
+use self::engines::{ForkProtocol, PbftProtocol, RaftProtocol, SoloProtocol, TendermintProtocol};
 
 /// Arguments of the `sim` command.
 #[derive(Clone, Debug, Args)]
@@ -76,6 +76,11 @@ enum EngineName {
     Pbft,
     Tendermint,
     Solo,
+    Raft,
+    Pow,
+    Pos,
+    PowPos,
+    PosPowFallback,
 }
 
 impl EngineName {
@@ -85,6 +90,11 @@ impl EngineName {
             Self::Pbft => ConsensusKind::Pbft,
             Self::Tendermint => ConsensusKind::Tendermint,
             Self::Solo => ConsensusKind::Solo,
+            Self::Raft => ConsensusKind::Raft,
+            Self::Pow => ConsensusKind::Pow,
+            Self::Pos => ConsensusKind::Pos,
+            Self::PowPos => ConsensusKind::PowPos,
+            Self::PosPowFallback => ConsensusKind::PosPowFallback,
         }
     }
 }
@@ -109,6 +119,12 @@ pub(crate) enum SimError {
         twins: usize,
         rule: String,
     },
+    /// Raft was given malicious validators.
+    #[error("raft tolerates only crashes; remove --twins and --byzantine")]
+    CrashFaultsOnly,
+    /// The engine has forks.
+    #[error("{0} is simulated with complete nodes; add --full-nodes")]
+    NeedsFullNodes(&'static str),
     /// `--trace` was given for several runs.
     #[error("--trace prints one run: omit --seeds, and give one number of validators")]
     ManyTraces,
@@ -133,7 +149,16 @@ pub(crate) fn run(args: &SimArgs) -> Result<(), SimError> {
     match args.engine {
         EngineName::Pbft => run_engine(&PbftProtocol, args, PROCESS_COUNT_MAX),
         EngineName::Tendermint => run_engine(&TendermintProtocol, args, PROCESS_COUNT_MAX),
+        EngineName::Raft if args.twins + args.byzantine > 0 => Err(SimError::CrashFaultsOnly),
+        EngineName::Raft => run_engine(&RaftProtocol, args, PROCESS_COUNT_MAX),
         EngineName::Solo => run_engine(&SoloProtocol, args, 1),
+        EngineName::Pow | EngineName::Pos | EngineName::PowPos | EngineName::PosPowFallback => {
+            let protocol = ForkProtocol(args.engine.kind());
+            if !args.full_nodes {
+                return Err(SimError::NeedsFullNodes(protocol.name()));
+            }
+            run_engine(&protocol, args, PROCESS_COUNT_MAX)
+        }
     }
 }
 

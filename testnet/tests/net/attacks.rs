@@ -19,6 +19,21 @@ const SHORT: Strength = Strength {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn network_withstands_a_hostile_peer() {
+    attack(ConsensusKind::Tendermint).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes many minutes"]
+async fn every_consensus_withstands_a_hostile_peer() {
+    for kind in ConsensusKind::ALL
+        .into_iter()
+        .filter(|kind| *kind != ConsensusKind::Solo)
+    {
+        attack(kind).await;
+    }
+}
+
+async fn attack(kind: ConsensusKind) {
     with_test_timeout(async {
         let base = base();
         let _end = KillOnDrop::of(&base, "attacked");
@@ -30,14 +45,14 @@ async fn network_withstands_a_hostile_peer() {
         let options = Options {
             full_nodes: 1,
             settings: limits.map(str::to_owned).to_vec(),
-            ..options(&base, "attacked", ConsensusKind::Tendermint)
+            ..options(&base, "attacked", kind)
         };
         let net = Net::up(&options).await.unwrap();
         let report = net.attack(&Attack::ALL, SHORT, |_| {}).await.unwrap();
-        assert!(report.has_passed(), "{report}");
+        assert!(report.has_passed(), "{kind}: {report}");
         assert_eq!(report.outcomes().len(), Attack::ALL.len());
         let check = net.check(WAIT_TIMEOUT).await.unwrap();
-        assert!(check.has_passed(), "{check}");
+        assert!(check.has_passed(), "{kind}: {check}");
         net.down(false).await.unwrap();
     })
     .await;

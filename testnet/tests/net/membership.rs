@@ -92,6 +92,17 @@ impl Node {
         others: &[Node],
         settings: &[&str],
     ) -> Self {
+        Self::start_with(document, validator, others, settings, &[]).await
+    }
+
+    /// Starts a node with further arguments.
+    pub(crate) async fn start_with(
+        document: &str,
+        validator: Option<usize>,
+        others: &[Node],
+        settings: &[&str],
+        args: &[String],
+    ) -> Self {
         let sandbox = Sandbox::new();
         let mut command = NodeCommand::new(&sandbox)
             .arg("--genesis")
@@ -112,6 +123,7 @@ impl Node {
         let command = settings
             .iter()
             .fold(command, |command, setting| command.set(setting));
+        let command = args.iter().fold(command, NodeCommand::arg);
         let process = command.start().await.unwrap();
         let node = Self {
             process,
@@ -212,7 +224,7 @@ impl Node {
     }
 
     /// Sends payments until the node stops.
-    fn spawn_load(&self) -> JoinHandle<Option<()>> {
+    pub(crate) fn spawn_load(&self) -> JoinHandle<Option<()>> {
         let (client, sender) = (self.process.client(), Account::development(LOAD_ACCOUNT));
         tokio::spawn(async move {
             loop {
@@ -288,7 +300,7 @@ async fn jail_and_return(nodes: &mut [Node]) {
 }
 
 /// Submits proposals with consecutive numbers, and waits until they are executed.
-async fn pass_proposals(node: &Node, first: usize, contents: &[&str]) {
+pub(crate) async fn pass_proposals(node: &Node, first: usize, contents: &[&str]) {
     for (number, content) in (first..).zip(contents) {
         node.cli(&format!(
             "gov propose {content} --title test --from dev-5 --wait"

@@ -60,7 +60,7 @@ async fn prove() {
     let genesis = node.client().genesis().await.unwrap();
     let genesis = Genesis::parse(&genesis.document).unwrap();
     let proof = RowProof::decode(&proof).unwrap();
-    let row = proof.verify(genesis.hash(), &genesis.validator_set());
+    let row = proof.verify(&genesis.trust_root());
     let row = row.unwrap();
     let version = &row.versions[0];
     assert_eq!(version.schema.table.as_str(), "public.orders");
@@ -75,14 +75,14 @@ async fn prove() {
     };
     assert_eq!(id, 1_i32.to_le_bytes());
 
-    let long = long.verify(genesis.hash(), &genesis.validator_set());
+    let long = long.verify(&genesis.trust_root());
     let (_, customer) = &long.unwrap().versions[0].columns[1];
     assert!(matches!(customer, ProvedValue::Cell(cell) if cell.len() == 5_000));
 
     let current = "SELECT prove($1, NULL, true, true)";
     let proof = client.query_one(current, &[&record]).await.unwrap();
     let proof = RowProof::decode(proof.get(0)).unwrap();
-    let row = proof.verify(genesis.hash(), &genesis.validator_set());
+    let row = proof.verify(&genesis.trust_root());
     let latest = row.unwrap().latest.unwrap();
     assert!(latest.record_count.get() > record.unsigned_abs());
     // Without a change, there is no other commitment.

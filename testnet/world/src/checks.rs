@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pyralog_consensus::{Message, Position, Statement, Step};
 use pyralog_genesis::ConsensusKind;
+use pyralog_primitives::attestation::{Attestation, Link};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, BlockId, Height, Round, StateRoot};
 
@@ -41,6 +42,14 @@ pub enum InvariantViolation {
         /// Second signed statement.
         other: Box<Statement>,
     },
+    /// A validator signed two attestations for which it could be slashed.
+    #[error("{validator} signed conflicting links: {links:?}")]
+    ConflictingAttestations {
+        /// Address of the validator.
+        validator: Address,
+        /// The links.
+        links: Box<[Link; 2]>,
+    },
     /// A validator signed a statement that its earlier one forbids, so it has lost the
     /// earlier one.
     #[error("{validator} signed {one:?}, and later {other:?}, which contradicts it")]
@@ -77,6 +86,7 @@ pub(crate) struct SafetyChecker {
     has_locks: bool,
     statements: BTreeMap<(Address, Position), Statement>,
     prevotes: BTreeMap<(Height, Round, BlockId), BTreeSet<Address>>,
+    links: BTreeMap<Address, Vec<Link>>,
     blocks: BTreeMap<Height, (BlockId, StateRoot)>,
 }
 
@@ -86,6 +96,7 @@ impl SafetyChecker {
             has_locks: kind == ConsensusKind::Tendermint,
             statements: BTreeMap::new(),
             prevotes: BTreeMap::new(),
+            links: BTreeMap::new(),
             blocks: BTreeMap::new(),
         }
     }
@@ -169,6 +180,25 @@ impl SafetyChecker {
             }
             _ => false,
         }
+    }
+
+    /// Checks an attestation against the earlier ones of its validator.
+    pub(crate) fn check_attestation(
+        &mut self,
+        attestation: &Attestation,
+    ) -> Result<(), InvariantViolation> {
+        let Attestation {
+            link, validator, ..
+        } = *attestation;
+        let earlier = self.links.entry(validator).or_default();
+        if let Some(other) = earlier.iter().find(|other| other.conflicts_with(&link)) {
+            let links = Box::new([*other, link]);
+            return Err(InvariantViolation::ConflictingAttestations { validator, links });
+        }
+        if !earlier.contains(&link) {
+            earlier.push(link);
+        }
+        Ok(())
     }
 
     /// Checks a block that a node finalized, and the state root after it.

@@ -1,6 +1,7 @@
 //! Simulated node: its persistent state, and its state while it runs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use pyralog_chain::InvalidTransaction;
 use pyralog_consensus::{Engine, Message, Tick};
@@ -9,7 +10,7 @@ use pyralog_driver::{
     Command, ConsensusLogs, Driver, Event, Executor, LocalSigner, Now, Salt, Settings,
 };
 use pyralog_genesis::Genesis;
-use pyralog_guard::Guard;
+use pyralog_guard::{AttestationGuard, Guard};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::transaction::Transaction;
@@ -26,8 +27,8 @@ use crate::store::{Pending, State, Store};
 #[derive(Debug)]
 pub(crate) struct Node<E> {
     pub(crate) key: SecretKey,
-    /// Disks of the two logs and of the signing guard.
-    disks: [MemoryDisk; 3],
+    /// Disks of the two logs and of the two signing guards.
+    disks: [MemoryDisk; 4],
     /// Durable content of the two logs.
     logs: [DurableLog; 2],
     /// Heights without a durable block at which the node has signed something, before or
@@ -55,6 +56,8 @@ pub(crate) struct Running<E> {
     /// for another block before a new transaction arrives.
     pub(crate) none_fits: bool,
     pub(crate) pending: VecDeque<Pending>,
+    /// Block that the node mines.
+    pub(crate) mining: Option<Arc<Block>>,
     pub(crate) disk_free_at: Micros,
     /// Next time at which the driver is called even without an event.
     pub(crate) wake_at: Option<Micros>,
@@ -109,7 +112,7 @@ impl<E: Engine> Node<E> {
     pub(crate) fn new(key: SecretKey, genesis: &Genesis) -> Self {
         Self {
             key,
-            disks: [MemoryDisk::new(), MemoryDisk::new(), MemoryDisk::new()],
+            disks: std::array::from_fn(|_| MemoryDisk::new()),
             logs: [DurableLog::default(), DurableLog::default()],
             signed_heights: BTreeSet::new(),
             is_amnesiac: false,
@@ -133,7 +136,7 @@ impl<E: Engine> Node<E> {
         engine: E,
         now: Micros,
     ) -> Result<Vec<Command>, String> {
-        let [even, odd, guard] = self.disks.clone();
+        let [even, odd, guard, attestations] = self.disks.clone();
         let hash = genesis.hash();
         let logs =
             ConsensusLogs::open([even, odd], Salt::default()).map_err(|error| error.to_string())?;
@@ -141,12 +144,15 @@ impl<E: Engine> Node<E> {
         let opened = Guard::open(guard, hash, address);
         let (guard, _) = opened.map_err(|error| error.to_string())?;
         let key = SecretKey::from_seed(&self.key.to_seed());
-        let signer = LocalSigner::new(hash, key, guard);
+        let attestations = AttestationGuard::open(attestations, hash, address)
+            .map_err(|error| error.to_string())?;
+        let signer = LocalSigner::new(hash, key, guard).with_attestation_guard(attestations);
         let executor = self.store.executor();
         let settings = Settings {
             genesis: hash,
             drift_max: genesis.parameters().time_drift_max,
-            has_peers: genesis.validators().len() > 1,
+            has_peers: genesis.validators().len() != 1,
+            is_miner: true,
         };
         let clocks = Now {
             tick: Tick::new(0),
@@ -164,6 +170,7 @@ impl<E: Engine> Node<E> {
             pool: Pool::default(),
             none_fits: false,
             pending: VecDeque::new(),
+            mining: None,
             disk_free_at: now,
             wake_at: None,
             started_at: now,

@@ -193,9 +193,10 @@ impl Journal {
                 valid_round: None,
                 ..
             } => Some(value),
-            Statement::Proposal { .. } | Statement::Vote { .. } | Statement::ViewChange { .. } => {
-                None
-            }
+            Statement::Proposal { .. }
+            | Statement::Vote { .. }
+            | Statement::ViewChange { .. }
+            | Statement::LeaderVote { .. } => None,
         };
         let value = value.filter(|_| !is_prepared(said));
         if value.is_some_and(|value| !log.blocks.contains(&value)) {

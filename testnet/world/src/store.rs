@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{Ledger, StateReader, Tip, genesis_state};
 use pyralog_driver::Executor;
+use pyralog_forks::Headers;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -116,6 +117,15 @@ impl Store {
             certificate: certificate.clone(),
         });
         FinalBlocks(List::new(blocks.collect()).expect("fewer are taken"))
+    }
+
+    /// Returns the headers of durable blocks for a request.
+    pub(crate) fn serve_headers(&self, from: Height) -> Headers {
+        let blocks = self.blocks.iter().map(|(block, _)| &block.header);
+        let headers = blocks
+            .skip_while(|header| header.height < from)
+            .take(4 * SERVED_COUNT_MAX);
+        List::new(headers.cloned().collect()).expect("fewer are taken")
     }
 
     /// Reports whether a transaction is in a durable block.

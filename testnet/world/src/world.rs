@@ -1,13 +1,15 @@
 //! Event loop of the simulation: clock, links and scheduled events.
 
+mod forks;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use pyralog_chain::Application;
 use pyralog_consensus::Engine;
 use pyralog_driver::{
-    BlockTemplate, Command, Event, FoundTransaction, HeightContext, NetworkMessage, Recipients,
-    Warning,
+    BlockMessage, BlockTemplate, Command, Event, FoundTransaction, HeightContext, NetworkMessage,
+    Recipients, Warning,
 };
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_p2p::PeerId;
@@ -17,7 +19,7 @@ use pyralog_primitives::{Address, Height, TransactionId};
 
 use crate::checks::{InvariantViolation, SafetyChecker};
 use crate::fault::{self, FAULTS_END, Fault, Kind, Micros, UnsyncedOutcome};
-use crate::genesis::{genesis, key, transfer};
+use crate::genesis::{MINING_SPAN, genesis, key, transfer};
 use crate::node::Node;
 use crate::rng::TestRng;
 use crate::store::Pending;
@@ -129,6 +131,8 @@ enum NodeEvent {
     Handle(Event),
     Commit,
     Wake,
+    /// The miner makes an attempt.
+    Mine,
 }
 
 struct World<E, F> {
@@ -187,7 +191,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             genesis,
         };
         for number in 0..u64::from(options.transfers) {
-            let transaction = transfer(world.genesis.hash(), number);
+            let transaction = transfer(&world.genesis, number);
             let id = transaction.id();
             world.transfers.insert(id, transaction);
             let at = world.chance.between(0, FAULTS_END);
@@ -223,6 +227,10 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         let commands =
             begun.map_err(|what| InvariantViolation::UnexpectedEvent { node: who, what })?;
         self.execute_all(who, commands)?;
+        if self.genesis.consensus().mining().is_some() {
+            let at = self.now + self.chance.between(0, MINING_SPAN);
+            self.schedule_at(who, at, NodeEvent::Mine);
+        }
         for other in 0..self.nodes.len() {
             if other != who && self.nodes[other].running.is_some() {
                 let (peer, own) = (self.nodes[other].peer(), self.nodes[who].peer());
@@ -386,6 +394,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             NodeEvent::Submit(transaction) => self.submit(who, *transaction),
             NodeEvent::Handle(event) => self.handle(who, event),
             NodeEvent::Commit => self.commit(who),
+            NodeEvent::Mine => self.mine(who),
             NodeEvent::Wake => {
                 if let Some(running) = &mut self.nodes[who].running {
                     running.wake_at = None;
@@ -453,6 +462,19 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 let checked = checked.map_err(|error| surprise(error.to_string()))?;
                 let is_valid = checked.is_ok();
                 self.schedule_after(who, LEDGER_SPAN, Event::Checked { block, is_valid });
+            }
+            Command::BuildUnsealed { draft, evidence } => {
+                self.build_unsealed(who, &draft, evidence)?
+            }
+            Command::CheckBranch { ancestors, body } => {
+                self.check_branch(who, &ancestors, &body)?
+            }
+            Command::Mine(block) => running.mining = block,
+            Command::PublishBranch(_) => {}
+            Command::ServeHeaders { to, from } => {
+                let headers =
+                    pyralog_forks::Message::Headers(self.nodes[who].store.serve_headers(from));
+                self.send(who, Recipients::Peer(to), &headers.into())?;
             }
             Command::Finalize { body, certificate } => {
                 let finalized = running.executor.finalize(&body, certificate);
@@ -543,7 +565,14 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             .running
             .as_ref()
             .is_some_and(|running| !running.pool.is_empty() && !running.none_fits);
-        self.schedule_after(who, LEDGER_SPAN, Event::Finalized { next, has_pending });
+        self.schedule_after(
+            who,
+            LEDGER_SPAN,
+            Event::Finalized {
+                next: Box::new(next),
+                has_pending,
+            },
+        );
         let span = self.chance.between(DISK_SPAN.0, DISK_SPAN.1) * self.nodes[who].disk_factor;
         let Some(running) = &mut self.nodes[who].running else {
             return;
@@ -581,6 +610,14 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.safety_checker
                     .check_message(message, self.nodes.len())?;
             }
+        }
+        if let NetworkMessage::Block(BlockMessage::Forks(pyralog_forks::Message::Attestations(
+            attestations,
+        ))) = message
+        {
+            attestations
+                .iter()
+                .try_for_each(|one| self.safety_checker.check_attestation(one))?;
         }
         for other in 0..self.nodes.len() {
             let peer = self.nodes[other].peer();

@@ -5,7 +5,8 @@
 use std::ops::Range;
 
 use pyralog_consensus::Engine;
-use pyralog_genesis::ConsensusKind;
+use pyralog_driver::AnyEngine;
+use pyralog_genesis::{Consensus, ConsensusKind, RaftTiming};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
 use pyralog_solo::Solo;
@@ -100,6 +101,49 @@ fn pbft_network_never_forks() {
 #[test]
 fn tendermint_network_never_forks() {
     check_coverage(sweep(|_| {}, ConsensusKind::Tendermint, tendermint));
+}
+
+#[test]
+fn raft_network_never_forks() {
+    let consensus = Consensus::Raft(RaftTiming {
+        election_timeout: DurationMs::new(400),
+        empty_block_interval: DurationMs::new(300),
+    });
+    let raft = |own| AnyEngine::of(&consensus, own);
+    check_coverage(sweep(
+        |options| options.validators = 3,
+        ConsensusKind::Raft,
+        raft,
+    ));
+}
+
+/// The chain forks, but no two nodes finalize different blocks.
+fn sweep_forks(kind: ConsensusKind) {
+    let total = sweep(|options| options.transfers = 20, kind, |_| AnyEngine::Idle);
+    println!("{total:?}");
+    assert!(
+        seeds().count() <= 10 || (total.restarts > 50 && total.served > 10 && total.lost > 1000)
+    );
+}
+
+#[test]
+fn pow_network_finalizes_one_chain() {
+    sweep_forks(ConsensusKind::Pow);
+}
+
+#[test]
+fn pos_network_finalizes_one_chain() {
+    sweep_forks(ConsensusKind::Pos);
+}
+
+#[test]
+fn pow_pos_network_finalizes_one_chain() {
+    sweep_forks(ConsensusKind::PowPos);
+}
+
+#[test]
+fn pos_pow_fallback_network_finalizes_one_chain() {
+    sweep_forks(ConsensusKind::PosPowFallback);
 }
 
 #[test]

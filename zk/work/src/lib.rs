@@ -1,10 +1,5 @@
-//! Proof of work: client puzzles and difficulty arithmetic.
-//!
-//! Both parts use a 256-bit target:
-//! - a server issues a challenge before it serves a costly request ([`Challenger`]), and
-//!   the client searches for a solution ([`Search`]);
-//! - the weight of a chain is the cumulative work of its targets ([`Work`]), and the
-//!   target follows the block interval ([`retarget()`]).
+//! Client puzzles: a server issues a challenge before it serves a costly request ([`Challenger`]), and
+//! the client searches for a solution ([`Search`]).
 //!
 //! Invariants:
 //! - the solution of a challenge is bound to network, client, subject, target, expiry and a nonce
@@ -13,8 +8,7 @@
 //! - each solution is accepted once: the server stores it until it expires, and rejects
 //!   it if the replay cache is full;
 //! - verification costs at most [`CHECK_COMPRESSIONS`] compressions of BLAKE3 for any
-//!   input, and one lookup in a bounded set;
-//! - a target has one compact encoding, and no arithmetic here overflows.
+//!   input, and one lookup in a bounded set.
 //!
 //! Failure model: all client input is hostile. The clock is an input and may go back;
 //! solutions evicted as expired stay expired, and later challenges expire relative to the
@@ -31,22 +25,16 @@
 //! search runs in steps, so that the caller can stop it.
 
 mod challenge;
-mod compact;
 mod puzzle;
 mod replay;
-mod retarget;
 mod search;
 mod target;
-mod total;
 
 pub use challenge::{
     CHECK_COMPRESSIONS, Challenge, Challenger, ChallengerSecret, ClientId, LIFETIME_MAX,
     ServerNonce, Solution, SolutionError,
 };
-pub use compact::{CompactTarget, CompactTargetError};
 pub use puzzle::{NotEnoughWork, Puzzle, Seed, Subject};
 pub use replay::REPLAY_COUNT_MAX;
-pub use retarget::{RETARGET_FACTOR_MAX, RetargetError, retarget};
 pub use search::{Progress, Search, StepCount};
 pub use target::{Target, TargetError};
-pub use total::Work;

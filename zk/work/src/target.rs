@@ -5,13 +5,12 @@
 
 use std::fmt;
 
-use crypto_bigint::U256;
 use pyralog_primitives::Hash;
 use pyralog_primitives::text::encode_hex;
 
 /// Upper bound on hashes, from 1 to 2²⁵⁶ − 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Target(U256);
+pub struct Target([u8; 32]);
 
 /// Error for an invalid target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,37 +28,36 @@ pub enum TargetError {
 
 impl Target {
     /// Target that every hash meets.
-    pub const EASIEST: Self = Self(U256::MAX);
+    pub const EASIEST: Self = Self([u8::MAX; 32]);
 
     /// Creates a target from its big-endian bytes.
     pub fn from_bytes(bytes: [u8; 32]) -> Result<Self, TargetError> {
-        Self::of_number(U256::from_be_slice(&bytes)).ok_or(TargetError::Zero)
+        (bytes != [0; 32])
+            .then_some(Self(bytes))
+            .ok_or(TargetError::Zero)
     }
 
     /// Returns the target that requires this many leading zero bits.
     pub fn from_zero_bits(bits: u32) -> Result<Self, TargetError> {
-        if bits >= U256::BITS {
+        if bits >= 256 {
             return Err(TargetError::TooManyBits { bits });
         }
-        Ok(Self(U256::MAX.shr_vartime(bits)))
+        let mut left = bits;
+        Ok(Self(Self::EASIEST.0.map(|byte| {
+            let zeros = left.min(u8::BITS);
+            left -= zeros;
+            byte.checked_shr(zeros).unwrap_or(0)
+        })))
     }
 
     /// Returns the target as big-endian bytes.
-    pub fn to_bytes(self) -> [u8; 32] {
-        number_bytes(&self.0)
+    pub const fn to_bytes(self) -> [u8; 32] {
+        self.0
     }
 
     /// Reports whether `hash` meets the target.
     pub fn accepts(self, hash: &Hash) -> bool {
         *hash.as_bytes() <= self.to_bytes()
-    }
-
-    pub(crate) fn of_number(number: U256) -> Option<Self> {
-        (!number.is_zero_vartime()).then_some(Self(number))
-    }
-
-    pub(crate) fn number(self) -> U256 {
-        self.0
     }
 }
 
@@ -73,13 +71,6 @@ impl fmt::Debug for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Target({self})")
     }
-}
-
-/// Encodes a number as big-endian bytes.
-pub(crate) fn number_bytes(number: &U256) -> [u8; 32] {
-    let mut bytes = [0; 32];
-    bytes.copy_from_slice(number.to_be_bytes().as_ref());
-    bytes
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use pyralog_primitives::block::{Header, Seal};
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::{Canonical, List, Version};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::light_block::{CompactLightBlock, LightBlock};
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
@@ -48,7 +49,9 @@ pub(crate) fn set(numbers: Range<u64>) -> ValidatorSet {
 /// Returns the options with a trusting period of this many blocks.
 pub(crate) fn options(blocks: u64) -> Options {
     Options {
+        finality: FinalityRule::Supermajority,
         trusting_period: Some(DurationMs::new(blocks * INTERVAL)),
+        accepts_attestations: false,
         trust_level: TrustLevel::OneThird,
         clock_drift: DurationMs::new(INTERVAL),
         has_block_history: false,

@@ -6,6 +6,7 @@ use pyralog_chain::{Application, Ledger};
 use pyralog_genesis::StakeParameters;
 use pyralog_measure::report_cost;
 use pyralog_primitives::BasisPoints;
+use pyralog_primitives::finality::FinalityRule;
 
 use super::actions::{TOKEN, delegate, validator};
 use super::network::{MEMORY_MAX, Network, certify, short_staking, staking_genesis};
@@ -65,7 +66,13 @@ fn measure_next_block(network: &mut Network, name: &str) {
             .unwrap()
     });
     report_cost("  of which two certificates", 1, || {
-        [0, 1].map(|_| certificate.verify(network.hash(), network.current_set()))
+        [0, 1].map(|_| {
+            certificate.verify(
+                network.hash(),
+                FinalityRule::Supermajority,
+                network.current_set(),
+            )
+        })
     });
     let count = network.commit(&proposal).write_set.count();
     println!("{name}: {count} keys written");

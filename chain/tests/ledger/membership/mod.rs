@@ -7,6 +7,7 @@ mod abci;
 mod actions;
 mod activation;
 mod block_cost;
+mod consensus;
 mod generator;
 mod harness;
 mod light_client_attack;

@@ -10,6 +10,7 @@ use pyralog_genesis::{
 };
 use pyralog_primitives::action::Action;
 use pyralog_primitives::block::Header;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::{Certificate, Signers};
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::receipt::Outcome;
@@ -247,6 +248,7 @@ impl Network {
         let members = self.current_set().iter().map(|member| member.key.address());
         let first = members.min_by_key(|address| self.offline.contains(address));
         BlockDraft {
+            seal: Seal::Empty,
             time: TimestampMs::new(self.ledger.info().time.get() + self.interval),
             proposer: self.proposer.or(first).unwrap(),
             parent_certificate: self.certificate.clone(),
@@ -254,12 +256,17 @@ impl Network {
         }
     }
 
+    /// Clears the input of the next block, and returns its transactions.
+    pub(super) fn take_input(&mut self) -> Vec<Transaction> {
+        self.evidence.clear();
+        self.pending_counts.clear();
+        std::mem::take(&mut self.transactions)
+    }
+
     /// Builds the next block from the submitted transactions and evidence.
     pub(super) fn propose(&mut self) -> Proposal {
         let (parent, draft) = (self.ledger.info().block, self.draft());
-        self.evidence.clear();
-        self.pending_counts.clear();
-        let mut transactions = self.transactions.drain(..);
+        let mut transactions = self.take_input().into_iter();
         let proposal = self
             .ledger
             .prepare_proposal(&parent, draft, &mut transactions);

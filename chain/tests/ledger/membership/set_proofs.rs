@@ -76,7 +76,7 @@ impl ProvenChain {
     }
 
     fn verify(&self, file: &ChainProof) -> Result<Height, ChainProofError> {
-        file.verify(self.network.hash(), &self.network.genesis.validator_set())
+        file.verify(&self.network.genesis.trust_root())
     }
 
     /// Checks the files of all heights. Returns the highest number of transitions in one.

@@ -207,6 +207,8 @@ impl Proxy {
             chain_id: genesis.chain_id().to_string(),
             genesis: genesis.hash(),
             consensus: genesis.consensus().kind().to_string(),
+            finality: genesis.consensus().finality_text(),
+            head_height: parent_height(&header),
             height: parent_height(&header),
             block: header.parent,
             time: parent.map_or(genesis.time(), |parent| parent.time),

@@ -256,10 +256,7 @@ impl Remote {
             })?;
         let proof = RowProof::decode(&bytes)?;
         let mut verifier = self.verifier.lock().unwrap_or_else(PoisonError::into_inner);
-        let row = proof.verify(
-            verifier.genesis().hash(),
-            &verifier.genesis().validator_set(),
-        )?;
+        let row = proof.verify(&verifier.genesis().trust_root())?;
         for anchor in proof.anchors.iter() {
             verifier
                 .verify_header(&anchor.header)

@@ -13,7 +13,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use pyralog_api::{BlockView, GenesisView, PyralogClient, ReceiptView, Subject};
 use pyralog_console::files::{Access, StagedFile};
 use pyralog_console::{ConsoleError, genesis};
-use pyralog_genesis::{Consensus, Genesis};
+use pyralog_genesis::Genesis;
 use pyralog_light::{Checkpoint, LightClient, LightError, Options, TrustedState};
 use pyralog_primitives::block::{Header, receipts_root};
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
@@ -53,6 +53,7 @@ pub(super) fn options(args: &TrustOptions, genesis: &Genesis) -> Options {
     let defaults = Options::for_network(genesis);
     Options {
         trusting_period: args.trusting_period.or(defaults.trusting_period),
+        accepts_attestations: args.accept_attestations || defaults.accepts_attestations,
         trust_level: match args.trust_level {
             TrustLevel::OneThird => pyralog_light::TrustLevel::OneThird,
             TrustLevel::TwoThirds => pyralog_light::TrustLevel::TwoThirds,
@@ -110,10 +111,7 @@ impl Verifier {
             }
             None => TrustedState::from_genesis(&genesis),
         };
-        let interval = match genesis.consensus() {
-            Consensus::Solo(timing) => timing.block_interval,
-            Consensus::Pbft(timing) | Consensus::Tendermint(timing) => timing.empty_block_interval,
-        };
+        let interval = genesis.consensus().finality_delay();
         let provider = |node| NodeProvider {
             node,
             block_interval: interval,
@@ -221,7 +219,7 @@ impl Verifier {
     /// Returns a proof file of a subject.
     pub(super) fn proof_file(&mut self, subject: &Subject) -> Result<ChainProof, CliError> {
         let proof = self.node.request(|client| client.prove(subject.clone()))?.0;
-        let verified = proof.verify(self.genesis.hash(), &self.genesis.validator_set());
+        let verified = proof.verify(&self.genesis.trust_root());
         verified.map_err(|error| LightClientError::Light(error.into()))?;
         self.check_proof(&proof, subject)?;
         Ok(proof)
@@ -294,6 +292,7 @@ impl Verifier {
         let validators = light_block(&self.node, height)?.validators;
         let verified = verify_certificate(
             self.genesis.hash(),
+            self.genesis.consensus().finality_rule(),
             &block.header,
             &certificate,
             &validators,

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use futures::executor::block_on;
 use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{
     AuditProblem, CommitError, LatestBits, PartitionId, PartitionSnapshot, ProofScope, ProveError,
@@ -124,7 +125,9 @@ fn anchored_records_are_proved_with_any_selection_of_columns() {
         }
         let encoded = proof.unwrap().encode();
         let proof = RowProof::decode(&encoded).unwrap();
-        let row = proof.verify(Chain::genesis(), &validators).unwrap();
+        let row = proof
+            .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+            .unwrap();
         let version = &row.versions[0];
         assert_eq!(version.index, record);
         // The first anchor that covers the record is the oldest evidence.
@@ -156,7 +159,9 @@ fn history_proves_all_versions_of_a_row() {
         let proof = log
             .prove_row(latest, ProofScope::History, |_| true)
             .unwrap();
-        let proved = proof.verify(Chain::genesis(), &validators).unwrap();
+        let proved = proof
+            .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+            .unwrap();
         assert!(proved.is_complete());
         let all = model.log.iter().zip(0..);
         let all = all.filter(|((own, ..), _)| own == key);
@@ -199,7 +204,9 @@ fn current_versions_are_proved() {
             continue;
         };
         assert!(is_current, "{index}");
-        let row = proof.verify(Chain::genesis(), &validators).unwrap();
+        let row = proof
+            .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+            .unwrap();
         assert_eq!(row.latest.unwrap().record_count, count);
         current_count += 1;
     }
@@ -235,7 +242,9 @@ fn partition_commits_to_its_latest_records() {
         .log()
         .prove_current_row(current, ProofScope::Version, |_| true, bits);
     let (proof, validators) = (proof.unwrap(), anchored.chain.validators());
-    let row = proof.verify(Chain::genesis(), &validators).unwrap();
+    let row = proof
+        .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+        .unwrap();
     assert!(row.latest.is_some());
     assert_eq!(anchored.problems(anchored.anchors()), []);
 }
@@ -263,7 +272,7 @@ fn proof_of_another_row_does_not_show_a_current_version() {
     for record in replaced {
         let old = log.prove_row(record, ProofScope::Version, |_| true);
         proof.records = old.unwrap().records;
-        let verified = proof.verify(Chain::genesis(), &validators);
+        let verified = proof.verify(&TrustRoot::byzantine(Chain::genesis(), &validators));
         assert_eq!(verified, Err(RowProofError::NotLatest(record)));
         replaced_count += 1;
     }
@@ -314,7 +323,7 @@ fn every_flipped_bit_of_a_proof_file_is_refused() {
         let Ok(proof) = RowProof::decode(&flipped) else {
             continue;
         };
-        let verified = proof.verify(Chain::genesis(), &validators);
+        let verified = proof.verify(&TrustRoot::byzantine(Chain::genesis(), &validators));
         assert!(verified.is_err(), "bit {bit}: {verified:?}");
     }
 }
@@ -373,7 +382,11 @@ fn compare_with_python(seed: u64) {
             paths.push(path.to_str().unwrap().to_owned());
             let proof = RowProof::decode(&bytes).ok();
             let row = proof.as_ref();
-            let row = row.and_then(|proof| proof.verify(Chain::genesis(), &validators).ok());
+            let row = row.and_then(|proof| {
+                proof
+                    .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+                    .ok()
+            });
             assert_eq!(row.is_some(), step.is_none());
             expected.push(row.map_or("refused".to_owned(), |row| shown_values(&row)));
         }
@@ -434,7 +447,11 @@ fn erased_rows_leave_only_their_leaves() {
             assert_eq!(proof, Err(ProveError::NotRetained(record)));
         } else {
             let proof = proof.unwrap();
-            assert!(proof.verify(Chain::genesis(), &validators).is_ok());
+            assert!(
+                proof
+                    .verify(&TrustRoot::byzantine(Chain::genesis(), &validators))
+                    .is_ok()
+            );
         }
     }
     for key in &erased {

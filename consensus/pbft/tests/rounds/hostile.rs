@@ -207,3 +207,17 @@ fn memory_is_bounded_under_spam() {
         );
     }
 }
+
+#[test]
+fn leader_votes_of_raft_are_ignored() {
+    let mut council = Council::new(pbft, 4);
+    let state = |council: &Council<_>| {
+        let seat = &council.seats[3];
+        (seat.records.clone(), Engine::message_count(&seat.engine))
+    };
+    let before = state(&council);
+    for seat in 0..3 {
+        council.deliver_to(3, council.vote_request(seat, 1, None));
+    }
+    assert_eq!(state(&council), before);
+}

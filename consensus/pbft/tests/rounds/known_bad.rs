@@ -21,7 +21,7 @@ fn run_split_round(council: &mut Council<Pbft>, preparers: &[usize], unheard: &[
         Message::Proposal(_) => true,
         Message::ViewChange { .. } => !unheard.contains(&from),
         Message::Vote(vote) => vote.kind == VoteKind::Prevote && preparers.contains(&to),
-        Message::Polka(_) | Message::RoundCertificate(_) => false,
+        Message::Polka(_) | Message::RoundCertificate(_) | Message::LeaderVote(_) => false,
     });
     council.expire_all_timers();
 }

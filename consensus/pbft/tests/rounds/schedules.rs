@@ -83,7 +83,7 @@ fn latest_prepared_block_is_proposed_again() {
         move |_: usize, to: usize, message: &Message| match message {
             Message::Proposal(_) | Message::ViewChange { .. } => true,
             Message::Vote(vote) => vote.kind == VoteKind::Prevote && to == validator,
-            Message::Polka(_) | Message::RoundCertificate(_) => false,
+            Message::Polka(_) | Message::RoundCertificate(_) | Message::LeaderVote(_) => false,
         }
     };
     council.deliver(prevotes_only_to(3));

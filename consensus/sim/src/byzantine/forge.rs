@@ -59,6 +59,10 @@ impl Strategy for Forge {
                 over.round = Round::new(over.round.get() + 1);
                 Message::RoundCertificate(over)
             }
+            Message::LeaderVote(mut vote) => {
+                vote.signature = corrupt(vote.signature);
+                Message::LeaderVote(vote)
+            }
         };
         context.record_fault(Misconduct::Forgery);
         let forged = Envelope {

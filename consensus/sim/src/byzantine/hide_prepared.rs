@@ -58,7 +58,10 @@ impl Strategy for HidePrepared {
                     envelope.block = Some(block);
                 }
             }
-            Message::Vote(_) | Message::Polka(_) | Message::RoundCertificate(_) => {}
+            Message::Vote(_)
+            | Message::Polka(_)
+            | Message::RoundCertificate(_)
+            | Message::LeaderVote(_) => {}
         }
         vec![envelope]
     }

@@ -50,7 +50,10 @@ impl Strategy for IgnoreLock {
         let is_vote = match message {
             Message::Vote(_) => true,
             Message::ViewChange { .. } => false,
-            Message::Proposal(_) | Message::Polka(_) | Message::RoundCertificate(_) => return,
+            Message::Proposal(_)
+            | Message::Polka(_)
+            | Message::RoundCertificate(_)
+            | Message::LeaderVote(_) => return,
         };
         let first = self.rounds.first_key_value();
         if self.rounds.len() == ROUND_COUNT_MAX && first.is_some_and(|(first, _)| position < *first)
@@ -74,7 +77,10 @@ impl Strategy for IgnoreLock {
         match &envelope.message {
             // Suppress the votes of the honest engine.
             Message::Vote(_) | Message::ViewChange { .. } => Vec::new(),
-            Message::Proposal(_) | Message::Polka(_) | Message::RoundCertificate(_) => {
+            Message::Proposal(_)
+            | Message::Polka(_)
+            | Message::RoundCertificate(_)
+            | Message::LeaderVote(_) => {
                 vec![envelope]
             }
         }

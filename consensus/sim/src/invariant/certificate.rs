@@ -4,6 +4,7 @@
 use pyralog_consensus::{Verifier, verify_certificate};
 use pyralog_primitives::GenesisHash;
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::ValidatorSet;
 
 use super::{BrokenInvariant, Invariant};
@@ -12,11 +13,11 @@ use super::{BrokenInvariant, Invariant};
 pub(crate) fn check_certificate(
     who: usize,
     certificate: &Certificate,
-    (genesis, validators): (GenesisHash, &ValidatorSet),
+    (genesis, rule, validators): (GenesisHash, FinalityRule, &ValidatorSet),
     verifier: &impl Verifier,
 ) -> Result<(), BrokenInvariant> {
     let height = certificate.height();
-    match verify_certificate(certificate.clone(), genesis, validators, verifier) {
+    match verify_certificate(certificate.clone(), genesis, rule, validators, verifier) {
         Ok(_) => Ok(()),
         Err(error) => {
             let what = format!(

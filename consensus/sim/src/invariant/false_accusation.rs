@@ -47,27 +47,30 @@ pub(crate) fn check_evidence(
 
 /// Returns the signed statements of the evidence; `None` if they do not conflict.
 fn claims(evidence: &Evidence, genesis: GenesisHash) -> Option<[(SignBytes, Signature); 2]> {
-    let is_conflict = match evidence {
+    let (is_conflict, claims) = match evidence {
         Evidence::DoubleVote { first, second } => {
             let position = |vote: &Vote| (vote.validator, vote.height, vote.round, vote.kind);
-            position(first) == position(second)
+            let is_conflict = position(first) == position(second)
                 && first.value != second.value
-                && first.encode() <= second.encode()
+                && first.encode() <= second.encode();
+            (
+                is_conflict,
+                [first, second].map(|vote| (vote.sign_bytes(genesis), vote.signature)),
+            )
         }
         Evidence::DoubleProposal { first, second } => {
             let position = |one: &SignedProposal| (one.validator, one.height, one.round);
             let content = |one: &SignedProposal| (one.value, one.valid_round);
-            position(first) == position(second)
+            let is_conflict = position(first) == position(second)
                 && content(first) != content(second)
-                && first.encode() <= second.encode()
+                && first.encode() <= second.encode();
+            (
+                is_conflict,
+                [first, second].map(|one| (one.sign_bytes(genesis), one.signature)),
+            )
         }
+        // These engines have no attestations.
+        Evidence::ConflictingAttestations { .. } => return None,
     };
-    is_conflict.then(|| match evidence {
-        Evidence::DoubleVote { first, second } => {
-            [first, second].map(|vote| (vote.sign_bytes(genesis), vote.signature))
-        }
-        Evidence::DoubleProposal { first, second } => {
-            [first, second].map(|one| (one.sign_bytes(genesis), one.signature))
-        }
-    })
+    is_conflict.then_some(claims)
 }

@@ -1,8 +1,9 @@
-//! PBFT and Tendermint with random faults of all kinds.
+//! PBFT, Tendermint and Raft with random faults of all kinds.
 
 use std::ops::Range;
 
-use super::protocols::{PBFT, TENDERMINT};
+use super::protocols::{PBFT, RAFT, TENDERMINT};
+use crate::byzantine::Misconduct;
 use crate::{Coverage, FaultKind, Landmark, Options, Protocol, Seed, Signatures, Simulation};
 
 /// Runs a range of seeds. Returns their coverage.
@@ -78,11 +79,46 @@ fn tendermint_keeps_all_invariants_with_seven_validators() {
     assert_all_exercised(&coverage, NOT_IN_TENDERMINT);
 }
 
+/// Runs Raft, and asserts that all faults had an effect except the Byzantine ones, which must
+/// not occur.
+fn check_raft(validators: usize, seeds: Range<u64>) {
+    let coverage = sweep(&RAFT, validators, Signatures::Hashes, seeds);
+    println!("raft, {validators} validators:\n{coverage}");
+    for kind in FaultKind::ALL {
+        let mut misconducts = Misconduct::ALL.iter();
+        let is_byzantine = BY_SCRIPT.contains(kind) || misconducts.any(|one| one.kind() == *kind);
+        assert_eq!(coverage.fault_count(*kind) == 0, is_byzantine, "{kind}");
+    }
+    let elsewhere = [Landmark::SignedRun, Landmark::Evidence, Landmark::Refused];
+    for landmark in Landmark::ALL {
+        let is_missing = coverage.landmark_count(*landmark) == 0;
+        assert_eq!(is_missing, elsewhere.contains(landmark), "{landmark}");
+    }
+}
+
+#[test]
+fn raft_keeps_all_invariants_with_three_validators() {
+    check_raft(3, 0..300);
+}
+
+#[test]
+fn raft_keeps_all_invariants_with_five_validators() {
+    check_raft(5, 0..300);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn raft_keeps_all_invariants_with_many_seeds() {
+    check_raft(3, 0..20_000);
+    check_raft(5, 0..20_000);
+}
+
 #[test]
 fn engines_keep_all_invariants_with_real_signatures() {
     let mut coverage = sweep(&PBFT, 4, Signatures::Ed25519, 0..10);
     coverage.add(&sweep(&TENDERMINT, 4, Signatures::Ed25519, 0..10));
-    assert_eq!(coverage.landmark_count(Landmark::SignedRun), 20);
+    coverage.add(&sweep(&RAFT, 3, Signatures::Ed25519, 0..10));
+    assert_eq!(coverage.landmark_count(Landmark::SignedRun), 30);
     assert!(coverage.landmark_count(Landmark::Refused) > 0, "{coverage}");
 }
 
@@ -91,5 +127,6 @@ fn engines_keep_all_invariants_with_any_number_of_validators() {
     for validators in [1, 2, 3, 5, 10, 13] {
         sweep(&PBFT, validators, Signatures::Hashes, 0..5);
         sweep(&TENDERMINT, validators, Signatures::Hashes, 0..5);
+        sweep(&RAFT, validators, Signatures::Hashes, 0..5);
     }
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use pyralog_consensus::{Effect, Engine, Input, Message, Record, Statement, Tick, Timer, Verdict};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, BlockId, DurationMs, Height, Round};
 
-use super::protocols::{PBFT, TENDERMINT};
+use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::{FaultChoice, FaultKind, Invariant, Options, Protocol, Seed, Simulation};
 
 /// Defect of an engine.
@@ -49,6 +50,10 @@ impl<P: Protocol> Protocol for DefectiveProtocol<'_, P> {
 
     fn name(&self) -> &'static str {
         "defective"
+    }
+
+    fn finality_rule(&self) -> FinalityRule {
+        self.0.finality_rule()
     }
 
     fn new_engine(&self, own: Option<Address>) -> Self::Engine {
@@ -194,7 +199,8 @@ fn violated_invariant<P: Protocol>(
         .invariant
 }
 
-fn check_defects<P: Protocol>(protocol: &P) {
+/// Checks the defects that show without any fault.
+fn check_defects_without_faults<P: Protocol>(protocol: &P) {
     let none = FaultChoice::Indexes(Vec::new());
     let violated_invariant = |defect, faults| violated_invariant(protocol, defect, faults);
     assert_eq!(
@@ -211,6 +217,11 @@ fn check_defects<P: Protocol>(protocol: &P) {
         violated_invariant(Defect::PersistsNothing, &none),
         Invariant::Durability
     );
+}
+
+fn check_defects<P: Protocol>(protocol: &P) {
+    check_defects_without_faults(protocol);
+    let violated_invariant = |defect, faults| violated_invariant(protocol, defect, faults);
     let all = FaultChoice::All;
     assert_eq!(
         violated_invariant(Defect::AcceptsAllBlocks, &all),
@@ -241,6 +252,11 @@ fn pbft_defects_violate_the_expected_invariants() {
 #[test]
 fn tendermint_defects_violate_the_expected_invariants() {
     check_defects(&TENDERMINT);
+}
+
+#[test]
+fn raft_defects_violate_the_expected_invariants() {
+    check_defects_without_faults(&RAFT);
 }
 
 #[test]

@@ -1,8 +1,8 @@
-//! Latency of PBFT and Tendermint in message delays, without faults except crashes.
+//! Latency of the engines in message delays, without faults except crashes.
 
-use pyralog_primitives::Round;
+use pyralog_primitives::{Height, Round};
 
-use super::protocols::{PBFT, TENDERMINT, VOTE_TIMEOUT_MILLIS};
+use super::protocols::{PBFT, RAFT, TENDERMINT, VOTE_TIMEOUT_MILLIS};
 use crate::{Options, Outcome, Protocol, Seed, Simulation, Span};
 
 const DELAY: Span = Span::from_millis(20);
@@ -85,4 +85,33 @@ fn tendermint_finalizes_a_block_after_three_delays() {
 fn tendermint_takes_two_more_delays_per_crashed_proposer() {
     // The two delays are the nil prevotes and precommits. The vote timeout does not apply.
     check_crashed_third(&TENDERMINT, 2);
+}
+
+#[test]
+fn raft_finalizes_a_block_after_two_delays() {
+    for validators in [5, 15] {
+        let latencies = run(&RAFT, validators, 0, 1).block_latencies;
+        assert!(!latencies.is_empty());
+        for finality in latencies {
+            assert_eq!(finality.since_built, DELAY.times(2), "{finality:?}");
+        }
+    }
+}
+
+#[test]
+fn raft_elects_a_leader_once_if_a_minority_is_crashed() {
+    let mut election_count = 0;
+    for (validators, crashed) in [(3, 1), (5, 2)] {
+        for seed in 0..20 {
+            for finality in run(&RAFT, validators, crashed, seed).block_latencies {
+                let is_elected = finality.round > Round::FIRST;
+                assert!(
+                    !is_elected || finality.height == Height::FIRST,
+                    "{finality:?}"
+                );
+                election_count += u64::from(is_elected);
+            }
+        }
+    }
+    assert!(election_count > 0, "no crashed validator was the leader");
 }

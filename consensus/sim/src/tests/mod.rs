@@ -3,6 +3,7 @@
 mod chaos;
 mod defective_engines;
 mod flawed;
+mod flawed_raft;
 mod forks;
 mod latency;
 mod protocols;

@@ -3,7 +3,9 @@
 use std::marker::PhantomData;
 
 use pyralog_pbft::{PaperRules, Pbft, Rules, Settings};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{Address, DurationMs};
+use pyralog_raft_engine::Raft;
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
 
@@ -58,6 +60,32 @@ impl<const NUMERATOR: u64, const DENOMINATOR: u64> Protocol
             resend_interval: SETTINGS.resend_interval,
         };
         Tendermint::with_quorum(settings, own)
+    }
+}
+
+/// Raft, with correct or modified rules.
+pub(super) struct RaftProtocol<R = pyralog_raft_engine::PaperRules>(pub(super) PhantomData<R>);
+
+pub(super) const RAFT: RaftProtocol = RaftProtocol(PhantomData);
+
+impl<R: pyralog_raft_engine::Rules> Protocol for RaftProtocol<R> {
+    type Engine = Raft<R>;
+
+    fn name(&self) -> &'static str {
+        "raft"
+    }
+
+    fn finality_rule(&self) -> FinalityRule {
+        FinalityRule::Majority
+    }
+
+    fn new_engine(&self, own: Option<Address>) -> Raft<R> {
+        let settings = pyralog_raft_engine::Settings {
+            block_interval: SETTINGS.block_interval,
+            election_timeout: SETTINGS.round_timeout,
+            resend_interval: SETTINGS.resend_interval,
+        };
+        Raft::with_rules(settings, own)
     }
 }
 

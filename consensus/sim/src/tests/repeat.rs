@@ -1,6 +1,6 @@
 //! Tests that a run is a function of its options.
 
-use super::protocols::{PBFT, TENDERMINT};
+use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::{FaultChoice, Options, Protocol, Seed, Simulation, Span};
 
 fn all_kinds_of_options() -> Vec<Options> {
@@ -18,12 +18,14 @@ fn all_kinds_of_options() -> Vec<Options> {
 
 #[test]
 fn equal_options_give_equal_traces() {
-    check_same_trace(&PBFT);
-    check_same_trace(&TENDERMINT);
+    check_same_trace(&PBFT, all_kinds_of_options());
+    check_same_trace(&TENDERMINT, all_kinds_of_options());
+    // Raft does not tolerate twins.
+    check_same_trace(&RAFT, (0..5).map(|seed| Options::chaos(5, Seed::new(seed))));
 }
 
-fn check_same_trace<P: Protocol>(protocol: &P) {
-    for options in all_kinds_of_options() {
+fn check_same_trace<P: Protocol>(protocol: &P, runs: impl IntoIterator<Item = Options>) {
+    for options in runs {
         let simulation = Simulation::new(protocol, options);
         let mut lines = 0;
         let first = simulation.run().unwrap();

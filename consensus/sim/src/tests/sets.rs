@@ -2,7 +2,7 @@
 
 use pyralog_primitives::BlockCount;
 
-use super::protocols::{PBFT, TENDERMINT};
+use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::plan::Plan;
 use crate::{Coverage, Landmark, Options, Protocol, Seed, Simulation};
 
@@ -10,8 +10,8 @@ const HEIGHT_COUNT: BlockCount = BlockCount::new(1000);
 /// Number of runs per engine.
 const RUN_COUNT: usize = 3;
 
-/// Runs networks of seven validators, two of which are Byzantine, with a new validator set at
-/// every height.
+/// Runs networks of seven validators, two of which are Byzantine or stop permanently, with a
+/// new validator set at every height.
 fn check_changing_sets<P: Protocol>(protocol: &P) {
     let mut coverage = Coverage::default();
     let options = (0..).map(|seed| Options {
@@ -19,9 +19,10 @@ fn check_changing_sets<P: Protocol>(protocol: &P) {
         ..Options::chaos(7, Seed::new(seed))
     });
     let fitting = options.filter(|options| {
-        let plan = Plan::draw(options);
+        let plan = Plan::draw(options, protocol.finality_rule());
         let mut faulty: Vec<_> = plan.faulty().map(|(who, _)| who).collect();
         faulty.dedup();
+        faulty.extend(plan.stopped());
         plan.epoch_length == Some(BlockCount::new(1)) && faulty.len() == 2
     });
     for options in fitting.take(RUN_COUNT) {
@@ -51,4 +52,9 @@ fn pbft_keeps_all_invariants_with_changing_validators() {
 #[test]
 fn tendermint_keeps_all_invariants_with_changing_validators() {
     check_changing_sets(&TENDERMINT);
+}
+
+#[test]
+fn raft_keeps_all_invariants_with_changing_validators() {
+    check_changing_sets(&RAFT);
 }

@@ -15,7 +15,6 @@ use crate::invariant::{
 use crate::outcome::{Accused, Disagreement};
 use crate::process::Process;
 use crate::protocol::Protocol;
-use crate::statements::round_of;
 
 impl<P: Protocol> World<'_, P> {
     /// Records a statement that an honest validator signed.
@@ -56,8 +55,8 @@ impl<P: Protocol> World<'_, P> {
         let height = certificate.height();
         let validators = self.validator_sets.at(height);
         let statements = self.statements_by_height.entry(height).or_default();
-        statements.add_certificate(certificate, &validators);
-        let (block, round) = (certificate.block_id(), round_of(certificate));
+        statements.add_certificate(certificate, self.protocol.finality_rule(), &validators);
+        let (block, round) = (certificate.block_id(), certificate.round());
         let Err((first, broken)) = self
             .agreement_monitor
             .check(validator, (height, round), block)

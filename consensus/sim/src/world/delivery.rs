@@ -193,7 +193,13 @@ impl<P: Protocol> World<'_, P> {
         self.replace_final_block(who, &mut block, &mut certificate);
         let validators = self.validator_sets.at(height);
         let verified = certificate.clone();
-        let verified = verify_certificate(verified, self.genesis, &validators, &self.keyring);
+        let verified = verify_certificate(
+            verified,
+            self.genesis,
+            self.protocol.finality_rule(),
+            &validators,
+            &self.keyring,
+        );
         let packet = Packet::new(Payload::FinalBlock {
             block,
             certificate: Box::new(certificate),

@@ -23,7 +23,6 @@ use crate::invariant::{
 use crate::plan::Workload;
 use crate::process::{Behavior, LogState, Process, Purpose};
 use crate::protocol::Protocol;
-use crate::statements::round_of;
 use crate::time::Span;
 
 /// Maximum number of inputs that wait for the disk. Too low: a slow disk loses messages. Too
@@ -350,7 +349,7 @@ impl<P: Protocol> World<'_, P> {
 
     fn finalize(&mut self, who: ProcessId, certificate: Certificate) {
         let (height, block) = (certificate.height(), certificate.block_id());
-        let round = round_of(&certificate);
+        let round = certificate.round();
         self.trace.log(self.now, || {
             let block = crate::packet::short_id(block);
             format!("{who} ■ final h{height} r{round} {block}")
@@ -359,7 +358,7 @@ impl<P: Protocol> World<'_, P> {
         if process.is_honest() {
             let validator = process.validator;
             let validators = self.validator_sets.at(height);
-            let context = (self.genesis, &*validators);
+            let context = (self.genesis, self.protocol.finality_rule(), &*validators);
             let certified = check_certificate(validator, &certificate, context, &self.keyring);
             let is_good = certified.is_ok();
             self.check(certified);
@@ -413,7 +412,7 @@ impl<P: Protocol> World<'_, P> {
             return;
         };
         if process.is_honest() {
-            let position = (height, round_of(&last.certificate));
+            let position = (height, last.certificate.round());
             let agreed = self
                 .agreement_monitor
                 .check(validator, position, last.block.id);

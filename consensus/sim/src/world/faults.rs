@@ -42,6 +42,10 @@ impl<P: Protocol> World<'_, P> {
                     until: fault.until,
                 },
             ),
+            Action::Stop { who, tear } => {
+                self.coverage.count_fault(FaultKind::Crash);
+                self.crash(who, tear);
+            }
             Action::FailSync { who, file, tear } => {
                 self.plan_crash(
                     who,

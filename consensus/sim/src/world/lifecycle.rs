@@ -116,6 +116,7 @@ impl<P: Protocol> World<'_, P> {
     pub(super) fn start(&mut self, who: ProcessId, records: Vec<Record>) {
         let process = &mut self.processes[who.get()];
         let last = process.chain.last();
+        let parent_proposer = last.map(|last| last.block.content.proposer);
         let has_unproved = last.is_some_and(|last| last.block.content.has_transactions);
         let Some(running) = &mut process.running else {
             return;
@@ -136,6 +137,7 @@ impl<P: Protocol> World<'_, P> {
         let start = Start {
             height,
             validators: Arc::clone(&validators),
+            parent_proposer,
             parent_has_transactions: has_unproved,
             has_pending_transactions: has_waiting,
             records,

@@ -98,7 +98,10 @@ impl<P: Protocol> World<'_, P> {
         });
         if let Some(other) = other.flatten() {
             match certificate {
-                Certificate::Solo { value, .. } | Certificate::Quorum { value, .. } => {
+                Certificate::Solo { value, .. }
+                | Certificate::Quorum { value, .. }
+                | Certificate::Attested { value, .. }
+                | Certificate::Work { value, .. } => {
                     *value = other.id;
                 }
             }

@@ -133,7 +133,8 @@ impl<'a, P: Protocol> World<'a, P> {
         bugs: DriverBugs,
         reader: Option<TraceSink<'a>>,
     ) -> Self {
-        let plan = Plan::draw(&options);
+        let rule = protocol.finality_rule();
+        let plan = Plan::draw(&options, rule);
         let (seed, validators) = (options.seed, options.validators);
         let keyring = Keyring::new(validators, options.signatures);
         let mut faulty = vec![false; validators];
@@ -143,9 +144,14 @@ impl<'a, P: Protocol> World<'a, P> {
         for twin in &plan.twins {
             faulty[*twin] = true;
         }
+        for who in plan.stopped() {
+            faulty[who.get()] = true;
+        }
         let is_fork = matches!(options.scenario, Scenario::Fork { .. });
         let committees = ValidatorSets::new(seed, &keyring, faulty, plan.epoch_length);
-        let committees = committees.with_fork(is_fork && plan.epoch_length.is_some());
+        let committees = committees
+            .with_rule(rule)
+            .with_fork(is_fork && plan.epoch_length.is_some());
         let count = validators + plan.twins.len();
         let is_scripted = matches!(options.scenario, Scenario::Twins { .. });
         let bits = u128::from(Rng::new(seed, Stream::Fault(usize::MAX)).next());
@@ -272,7 +278,7 @@ impl<'a, P: Protocol> World<'a, P> {
 
     /// Returns the honest validator with the lowest height, among those that are not crashed.
     fn slowest(&self) -> Option<(usize, Height)> {
-        let up = |process: &&Process<P::Engine>| !self.plan.crashed.contains(process.id);
+        let up = |process: &&Process<P::Engine>| !self.plan.stays_down(process.id);
         let honest = self.processes.iter().filter(|process| process.is_honest());
         let heights = honest
             .filter(up)
@@ -349,7 +355,7 @@ impl<'a, P: Protocol> World<'a, P> {
         process.clock.set_speed(now, Clock::NORMAL_SPEED);
         process.planned_crash = None;
         let (incarnation, is_down) = (process.incarnation, process.running.is_none());
-        if is_down && !self.plan.crashed.contains(who) {
+        if is_down && !self.plan.stays_down(who) {
             self.queue.push(now, Event::Restart { who, incarnation });
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use pyralog_consensus::{Ed25519, verify_certificate};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{GenesisHash, Hash, SecretKey, VotingPower};
 
@@ -31,6 +32,7 @@ fn start(raw: u64, has_unproved: bool, has_waiting: bool) -> Input {
     Input::Start(Start {
         height: height(raw),
         validators: Arc::new(validators()),
+        parent_proposer: None,
         parent_has_transactions: has_unproved,
         has_pending_transactions: has_waiting,
         records: Vec::new(),
@@ -190,7 +192,13 @@ fn block_final_before_a_restart_is_finalized_without_signing() {
     let signature = |raw| key().sign(&statement(height(raw), BLOCK).sign_bytes(GENESIS));
     let certified = |raw| {
         let certificate = certificate(raw, signature(raw));
-        let verified = verify_certificate(certificate, GENESIS, &validators(), &Ed25519);
+        let verified = verify_certificate(
+            certificate,
+            GENESIS,
+            FinalityRule::Supermajority,
+            &validators(),
+            &Ed25519,
+        );
         Input::Certified(verified.unwrap())
     };
     let effects = run(&[
@@ -209,7 +217,13 @@ fn full_node_builds_nothing_and_accepts_certificates() {
     let mut engine = Solo::new(INTERVAL, None);
     let signature = key().sign(&statement(height(1), BLOCK).sign_bytes(GENESIS));
     let certificate = certificate(1, signature);
-    let verified = verify_certificate(certificate, GENESIS, &validators(), &Ed25519);
+    let verified = verify_certificate(
+        certificate,
+        GENESIS,
+        FinalityRule::Supermajority,
+        &validators(),
+        &Ed25519,
+    );
     let mut effects = Vec::new();
     for input in [
         start(1, true, true),

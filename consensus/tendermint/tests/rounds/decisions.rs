@@ -2,6 +2,7 @@
 
 use pyralog_consensus::{Ed25519, Input, Step, verify_certificate};
 use pyralog_council::{Council, GENESIS};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::{BlockId, Round};
 use pyralog_tendermint::Tendermint;
@@ -87,7 +88,13 @@ fn validator_in_a_later_round_decides_by_certificate() {
     deliver_proposal(&mut council, &[own], 0, value, None);
     assert_eq!(council.decisions().get(&own), None);
     let certificate = council.seats[first].decision.clone().unwrap();
-    let verified = verify_certificate(certificate, GENESIS, &council.validators, &Ed25519);
+    let verified = verify_certificate(
+        certificate,
+        GENESIS,
+        FinalityRule::Supermajority,
+        &council.validators,
+        &Ed25519,
+    );
     council.apply_input(own, Input::Certified(verified.unwrap()));
     assert_eq!(council.decisions().get(&own), Some(&value));
     assert_eq!(council.seats[own].evidence, []);
@@ -126,7 +133,10 @@ fn slow_validator_decides_in_a_later_round() {
     deliver_votes(&mut council, (&others, &[slow]), Precommit, 1, value);
     assert_eq!(council.decisions().get(&slow), Some(&value));
     let certificate = council.seats[slow].decision.as_ref().unwrap();
-    assert_eq!(certificate.verify(GENESIS, &council.validators), Ok(()));
+    assert_eq!(
+        certificate.verify(GENESIS, FinalityRule::Supermajority, &council.validators),
+        Ok(())
+    );
 }
 
 #[test]

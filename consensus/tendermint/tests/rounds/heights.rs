@@ -7,6 +7,7 @@ use pyralog_consensus::{
     Step, Tick, Timer, Verdict, verify_certificate,
 };
 use pyralog_council::{Council, GENESIS, HEIGHT};
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::VoteKind::{self, Precommit, Prevote};
 use pyralog_primitives::vote::{SignedProposal, VotedValue};
 use pyralog_primitives::{BlockId, Height, Round, SignBytes};
@@ -92,7 +93,13 @@ impl SingleEngine {
             Effect::SetTimer { timer, .. } => self.timers.push(timer),
             Effect::Finalize { certificate } => {
                 let validators = Arc::clone(&self.council.validators);
-                let verified = verify_certificate(certificate, GENESIS, &validators, &Ed25519);
+                let verified = verify_certificate(
+                    certificate,
+                    GENESIS,
+                    FinalityRule::Supermajority,
+                    &validators,
+                    &Ed25519,
+                );
                 let certificate = verified.unwrap();
                 self.decided
                     .push((certificate.height(), certificate.block_id()));

@@ -94,3 +94,17 @@ fn memory_is_bounded_under_spam() {
     assert_eq!(council.seats[honest].abstentions, []);
     assert!(Round::new(300) > Round::FIRST);
 }
+
+#[test]
+fn leader_votes_of_raft_are_ignored() {
+    let mut council = Council::new(tendermint, 4);
+    let state = |council: &Council<_>| {
+        let seat = &council.seats[3];
+        (seat.records.clone(), Engine::message_count(&seat.engine))
+    };
+    let before = state(&council);
+    for seat in 0..3 {
+        council.deliver_to(3, council.vote_request(seat, 1, None));
+    }
+    assert_eq!(state(&council), before);
+}

@@ -298,6 +298,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         message: BlockMessage,
     ) -> Result<(), Halt> {
         match message {
+            BlockMessage::Forks(message) => self.on_forks_message(from, message)?,
+            _ if self.forks.is_some() => {}
             BlockMessage::Compact(compact) => self.on_compact(*compact, from)?,
             BlockMessage::GetBlock { block } => self.serve_block(&block, from),
             BlockMessage::GetTransactions { block, indexes } => {

@@ -147,7 +147,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         Ok(())
     }
 
-    fn store_evidence(&mut self, evidence: &Evidence) {
+    pub(super) fn store_evidence(&mut self, evidence: &Evidence) {
         let offence = evidence.offence();
         if self.evidence.len() >= EVIDENCE_COUNT_MAX {
             // The oldest offence is evicted: it may be too old for any block.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Engine, Input, Record, Start, verify_certificate};
 use pyralog_disk::Disk;
+use pyralog_forks::LastFinal;
 use pyralog_primitives::Height;
 use pyralog_primitives::certificate::Certificate;
 
@@ -18,6 +19,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Starts the next height, once the block two heights before is durable and its log
     /// can be reused.
     pub(super) fn start_height_if_ready(&mut self) -> Result<(), Halt> {
+        if self.durable_height < self.handover_height {
+            return Ok(());
+        }
+        if self.current.consensus.kind().has_forks() {
+            return self.continue_forks();
+        }
         let is_waiting = matches!(self.stage, Stage::Waiting) && !self.is_in_startup_sync();
         // No consensus is needed for a block that others have finalized.
         let is_decided = self.sync.has_block(self.current.height);
@@ -51,6 +58,10 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.inputs.push_back(Input::Start(Start {
             height,
             validators: Arc::clone(&next.validators),
+            parent_proposer: match &next.parent {
+                LastFinal::Block { header, .. } => Some(header.proposer),
+                LastFinal::Genesis { .. } => None,
+            },
             parent_has_transactions: next.parent_has_transactions,
             has_pending_transactions: self.has_pending,
             records,
@@ -79,7 +90,13 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     fn restore_decision(&mut self, certificate: Certificate) -> bool {
         let genesis = self.settings.genesis;
         let validators = &self.current.validators;
-        let verified = verify_certificate(certificate, genesis, validators, &self.verifier);
+        let verified = verify_certificate(
+            certificate,
+            genesis,
+            self.current.consensus.finality_rule(),
+            validators,
+            &self.verifier,
+        );
         // An invalid certificate was not written by this node; the decision comes from
         // peers.
         let is_decided = verified.is_ok();
@@ -103,7 +120,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                     let body = FullBlock::unverified(Arc::from(block));
                     self.candidates.add_body(body).is_logged = true;
                 }
-                StoredEntry::Certificate(_) => {}
+                StoredEntry::Certificate(_) | StoredEntry::Snapshot(_) | StoredEntry::Forks(_) => {}
             }
         }
         let signer = self.signer.as_ref();
@@ -141,20 +158,48 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         known.all(|(position, root)| root.is_some() && intents.get(&position).copied() == root)
     }
 
+    /// Ends the engine of the previous height, if it does not decide the current one.
+    fn switch_engine(&mut self, previous: &HeightContext) -> Result<(), Halt> {
+        let HeightContext {
+            consensus,
+            era,
+            height,
+            ..
+        } = self.current;
+        if consensus != previous.consensus {
+            let switch = self
+                .engine_switch
+                .ok_or(Halt::ConsensusChanged { height })?;
+            switch(
+                &mut self.engine,
+                &consensus,
+                self.signer.as_ref().map(Signer::address),
+            );
+        }
+        if era != previous.era
+            && (consensus.kind().has_forks() || previous.consensus.kind().has_forks())
+        {
+            self.handover_height = previous.height;
+            self.stop_forks();
+        }
+        Ok(())
+    }
+
     /// Handles a finalized block: ends its height and starts the next one.
     pub(super) fn on_finalized(&mut self, next: HeightContext) -> Result<(), Halt> {
         let done = self.current.height;
         for offence in &next.punished_offences {
             self.evidence.remove(offence);
         }
-        self.current = next;
+        let previous = std::mem::replace(&mut self.current, next);
+        self.switch_engine(&previous)?;
         self.peers.on_finalized();
         self.stage = Stage::Waiting;
         self.is_abstaining = false;
         self.candidates.prune(done, self.last_final_block);
         self.timers.retain(|wake, _| match wake {
             TimerKind::Engine(timer) => timer.height() > done,
-            TimerKind::Sync | TimerKind::Status | TimerKind::StartupSync => true,
+            TimerKind::Sync | TimerKind::Status | TimerKind::StartupSync | TimerKind::Forks => true,
         });
         self.resume_deferred();
         self.apply_synced_block()?;

@@ -70,7 +70,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let is_open = matches!(self.stage, Stage::Waiting | Stage::Deciding);
         let is_after = Some(height) == next.height.next();
         let is_begun = !matches!(self.stage, Stage::Waiting);
-        if height == next.height && is_open && !self.is_in_startup_sync() {
+        if next.consensus.kind().has_forks() {
+            None
+        } else if height == next.height && is_open && !self.is_in_startup_sync() {
             Some(&next.validators)
         } else if is_after && is_begun {
             Some(&next.next_validators)
@@ -95,6 +97,9 @@ fn signed_block(message: &Message) -> Option<(BlockId, Signature)> {
             proposal.signed_proposal.signature,
         )),
         Message::Vote(vote) => Some((vote.value?, vote.signature)),
-        Message::Polka(_) | Message::ViewChange { .. } | Message::RoundCertificate(_) => None,
+        Message::Polka(_)
+        | Message::ViewChange { .. }
+        | Message::RoundCertificate(_)
+        | Message::LeaderVote(_) => None,
     }
 }

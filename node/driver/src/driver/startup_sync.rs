@@ -89,6 +89,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if let Some(signer) = &mut self.signer {
             signer.enable_signing();
         }
+        self.step_forks(pyralog_forks::Input::Synced)?;
         self.start_height_if_ready()
     }
 }

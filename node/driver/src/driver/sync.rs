@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pyralog_consensus::{Engine, Input};
 use pyralog_disk::Disk;
 use pyralog_p2p::PeerId;
+use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::{BlockCount, ByteCount, DurationMs, Height};
 use pyralog_sync::{
     BlocksResponse, KnownValidators, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse,
@@ -21,7 +22,7 @@ use crate::signer::Signer;
 const SYNC_DELAY: DurationMs = DurationMs::new(150);
 /// Minimum cost of a response with final blocks in the budget of a peer. Too low: one
 /// peer keeps the disk busy. Too high: a syncing node has to wait.
-const SERVED_BYTES_MIN: u64 = 512 * 1024;
+pub(super) const SERVED_BYTES_MIN: u64 = 512 * 1024;
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Handles a message about final blocks.
@@ -45,6 +46,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.on_final_blocks(from, request, blocks.into_vec());
                 self.request_if_behind();
                 self.check_startup_sync()?;
+            }
+            SyncMessage::UnfinalizedBlock(block) => {
+                self.step_forks(pyralog_forks::Input::Block(from, block.into()))?;
             }
             SyncMessage::Busy { request } => {
                 self.sync.on_busy(from, request, self.now.tick);
@@ -127,10 +131,19 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     pub(super) fn on_verified(&mut self, response: VerifiedResponse) -> Result<(), Halt> {
         let VerifiedResponse {
             request,
-            valid_blocks: good,
+            valid_blocks: mut good,
             violation,
-            deferred,
+            mut deferred,
         } = response;
+        // Work that the present consensus does not accept proves nothing, and may have cost nothing.
+        let is_unproven = |block: &VerifiedBlock| {
+            matches!(*block.certificate, Certificate::Work { .. })
+                && self.check_rule(block).is_err()
+        };
+        if let Some(index) = good.iter().position(is_unproven) {
+            good.truncate(index);
+            deferred = None;
+        }
         let good = good.into_iter().map(|one| (one.height, one.bytes, one));
         if let Some(rest) = deferred {
             let bytes = ByteCount::new(rest.response.blocks.len() as u64);
@@ -208,12 +221,28 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             let violation = pyralog_sync::Violation::WrongValidators(height);
             self.report(peer, Violation::Sync(violation));
         }
-        let is_open = match self.stage {
-            Stage::Deciding => self.certified_height != Some(height),
-            Stage::Decided(_) => true,
-            Stage::Waiting => self.can_start_height(),
-            Stage::Finalizing => false,
-        };
+        if let Some(violation) = self
+            .sync
+            .ready_block(height)
+            .and_then(|block| self.check_rule(block).err())
+            && let Some(peer) = self.sync.reject_if(height, self.now.tick, |_| true)
+        {
+            self.report(
+                peer,
+                Violation::Sync(pyralog_sync::Violation::Certificate(violation)),
+            );
+        }
+        let is_due = self.check_synced_block()?;
+        if is_due == Some(false) && !matches!(self.stage, Stage::Finalizing) {
+            self.sync.reject_if(height, self.now.tick, |_| true);
+        }
+        let is_open = is_due == Some(true)
+            && match self.stage {
+                Stage::Deciding => self.certified_height != Some(height),
+                Stage::Decided(_) => true,
+                Stage::Waiting => self.can_start_height(),
+                Stage::Finalizing => false,
+            };
         if is_open && let Some(block) = self.sync.take_block(height) {
             self.apply_final_block(block)?;
         }
@@ -225,11 +254,26 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         Ok(())
     }
 
+    /// Checks the certificate of a synced block against the consensus. Its signatures are valid.
+    fn check_rule(&self, block: &VerifiedBlock) -> Result<(), CertificateError> {
+        let rule = self
+            .current
+            .consensus
+            .full_node_rule(&block.certificate, block.body.block.header.time);
+        block
+            .certificate
+            .signatures(rule, &self.current.validators)
+            .map(drop)
+    }
+
     fn apply_final_block(&mut self, block: VerifiedBlock) -> Result<(), Halt> {
         let VerifiedBlock {
             body, certificate, ..
         } = block;
         self.on_block_synced(body.block.header.time);
+        if self.current.consensus.kind().has_forks() {
+            return self.finalize_fork(body, certificate.into_inner());
+        }
         self.candidates.add_body(body);
         match self.stage {
             Stage::Deciding => {

@@ -110,6 +110,7 @@ impl<E: Engine> Node<E> {
         let settings = Settings {
             genesis: self.genesis.hash(),
             drift_max: self.genesis.parameters().time_drift_max,
+            is_miner: false,
             has_peers: self.has_peers,
         };
         let [even, odd, guard] = self.disks.clone();
@@ -254,6 +255,13 @@ impl<E: Engine> Node<E> {
     ) -> Result<Option<Event>, String> {
         match command {
             Command::Send { .. } => {}
+            Command::BuildUnsealed { .. }
+            | Command::CheckBranch { .. }
+            | Command::Mine(_)
+            | Command::PublishBranch(_)
+            | Command::ServeHeaders { .. } => {
+                unreachable!("these chains have no forks")
+            }
             Command::Build { evidence, is_empty } => {
                 return self.build(evidence, is_empty, now).map(Some);
             }
@@ -340,7 +348,7 @@ impl<E: Engine> Node<E> {
 
     fn finalized_event(&self, next: HeightContext) -> Event {
         Event::Finalized {
-            next,
+            next: Box::new(next),
             has_pending: !self.pool.is_empty(),
         }
     }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use pyralog_chain::mempool::{Limits, Source};
 use pyralog_chain::transaction_compute;
+use pyralog_driver::AnyEngine;
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt, Settings};
 use pyralog_files::FileDisk;
 use pyralog_genesis::{
@@ -26,7 +27,7 @@ use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
 use super::fuse::{Fuse, FusedChannel, FusedDisk, SignedStatements};
-use crate::chain::{AnyEngine, ChainComponents, Channels, Clock, Feed, proposal_delay};
+use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay};
 use crate::pool::{self, PoolHandle, SubmitResult};
 use crate::threads::{NamedThread, spawn};
 use crate::tx_gossip;
@@ -126,11 +127,14 @@ impl TestNetwork {
             })
         };
         let parts = ChainComponents {
+            engine_switch: |_, _, _| {},
+            miner: None,
             app: None,
             settings: Settings {
                 genesis: genesis.hash(),
                 drift_max: genesis.parameters().time_drift_max,
                 has_peers: true,
+                is_miner: false,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), Some(proposer)),
@@ -313,7 +317,7 @@ pub(super) fn genesis(kind: ConsensusKind, nodes: u32, senders: u32) -> Genesis 
     let consensus = match kind {
         ConsensusKind::Pbft => Consensus::Pbft(timing),
         ConsensusKind::Tendermint => Consensus::Tendermint(timing),
-        ConsensusKind::Solo => Consensus::with_defaults(kind),
+        _ => Consensus::with_defaults(kind),
     };
     Genesis::new(GenesisParts {
         chain_id: CHAIN.parse().unwrap(),

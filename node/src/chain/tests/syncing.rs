@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use pyralog_chain::FullBlock;
 use pyralog_chain::mempool::Limits;
 use pyralog_consensus::QuorumCertificate;
+use pyralog_driver::AnyEngine;
 use pyralog_driver::{BlockTemplate, ConsensusLogs, Executor, LocalSigner, Salt, Settings};
 use pyralog_files::FileDisk;
 use pyralog_genesis::{ConsensusKind, Genesis};
@@ -31,7 +32,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::nodes::{TIME, genesis, key, transfer};
-use crate::chain::{AnyEngine, ChainComponents, Channels, Clock, Feed, proposal_delay};
+use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay};
 use crate::pool::{self, PoolHandle};
 use crate::sync_status::SyncStatus;
 use crate::threads::NamedThread;
@@ -185,11 +186,14 @@ impl FullNode {
         ));
         let channels = Channels::open(|channel| swarm.channel(channel));
         let parts = ChainComponents {
+            engine_switch: |_, _, _| {},
+            miner: None,
             app: None,
             settings: Settings {
                 genesis: genesis.hash(),
                 drift_max: genesis.parameters().time_drift_max,
                 has_peers: true,
+                is_miner: false,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), None),

@@ -67,6 +67,11 @@ def verify_certificate(
     """Verifies that a quorum of the set that a header names has signed it. Returns the signers."""
     height, value = header["height"], block_id(header)
     ensure(header["genesis"] == genesis, "wrong_network", f"the header is of network {header['genesis']}")
+    ensure(
+        "solo" in certificate or "quorum" in certificate,
+        "unsupported_certificate",
+        "this library does not verify proof of work or proof of stake; use `pyralog light`",
+    )
     if "solo" in certificate:
         solo = certificate["solo"]
         signed, bitmap, signatures = (solo["height"], solo["value"]), b"\1", [solo["signature"]]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use jsonrpsee::http_client::HttpClient;
 use pyralog_api::{Hex, PyralogClient};
+use pyralog_genesis::ConsensusKind;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{
@@ -23,6 +24,7 @@ use crate::net::addresses::{P2P_PORT, RPC_PORT};
 use crate::net::check::{AcknowledgedTransaction, CheckReport};
 use crate::net::error::NetError;
 use crate::net::names::{NodeName, Role};
+use crate::net::options::signer_of;
 use crate::net::process::ProcessState;
 use crate::net::record::Node;
 use crate::net::rpc_client::client;
@@ -121,11 +123,18 @@ impl NodeMonitor {
         self.validators.clone()
     }
 
+    pub(super) fn consensus(&self) -> ConsensusKind {
+        self.net.consensus()
+    }
+
     /// Returns the key of a running validator.
     pub(super) fn validator_key(&self) -> Option<SecretKey> {
         let mut nodes = self.nodes.iter().map(|node| node.name);
         let validator = nodes.rfind(|name| name.role() == Role::Validator)?;
-        Some(validator_key(self.net.name(), validator))
+        Some(validator_key(
+            self.net.name(),
+            signer_of(self.net.consensus(), validator)?,
+        ))
     }
 
     /// Returns the heights of the nodes, and resets their peak memory.

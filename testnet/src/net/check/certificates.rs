@@ -3,10 +3,10 @@
 
 use std::fs;
 
-use pyralog_genesis::Genesis;
+use pyralog_genesis::{Consensus, Genesis};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{BlockId, GenesisHash, Height};
+use pyralog_primitives::{BlockId, GenesisHash, Height, TimestampMs};
 
 use crate::net::directory::NetDirectory;
 use crate::net::error::NetError;
@@ -16,6 +16,7 @@ use crate::net::error::NetError;
 pub(super) struct Validators {
     genesis: GenesisHash,
     set: ValidatorSet,
+    consensus: Consensus,
 }
 
 impl Validators {
@@ -27,10 +28,11 @@ impl Validators {
         Ok(Self {
             genesis: genesis.hash(),
             set: genesis.validator_set(),
+            consensus: *genesis.consensus(),
         })
     }
 
-    /// Checks that a quorum of the validators signed this block at this height.
+    /// Checks that the certificate makes this block final at this height.
     pub(super) fn check(
         &self,
         (height, block): (Height, BlockId),
@@ -40,7 +42,11 @@ impl Validators {
         if of != height || value != block {
             return Err(format!("it certifies block {value} at height {of}"));
         }
-        let verified = certificate.verify(self.genesis, &self.set);
+        // A test network never stands still for the recovery delay, so the time of the block does not matter.
+        let rule = self
+            .consensus
+            .full_node_rule(certificate, TimestampMs::new(u64::MAX));
+        let verified = certificate.verify(self.genesis, rule, &self.set);
         verified.map_err(|error| error.to_string())
     }
 }
@@ -63,6 +69,7 @@ mod tests {
             power: pyralog_primitives::VotingPower::new(1),
         };
         Validators {
+            consensus: Consensus::with_defaults(pyralog_genesis::ConsensusKind::Pbft),
             genesis: GenesisHash::new(Hash::new([genesis; 32])),
             set: ValidatorSet::new((0..4).map(member).collect()).unwrap(),
         }
@@ -103,7 +110,7 @@ mod tests {
                 signers,
                 signatures: List::new(signatures).unwrap(),
             },
-            solo @ Certificate::Solo { .. } => solo,
+            other => other,
         }
     }
 

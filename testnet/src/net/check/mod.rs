@@ -120,8 +120,7 @@ impl Net {
         }
         let validators = Arc::new(Validators::from_genesis_file(&self.directory)?);
         let walked = chain::compare_chains(&runners, &heads, &validators).await;
-        let what =
-            "all nodes have the same block, signed by a quorum, and the same state at each height";
+        let what = "all nodes have the same block, with a valid certificate, and the same state at each height";
         match walked {
             Ok(range) => report.push(format!("{what}: {range}"), Ok(())),
             Err(wrong) => report.push(what, Err(wrong)),

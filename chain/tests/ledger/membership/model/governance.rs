@@ -120,6 +120,7 @@ impl Model {
                 self.scheduled_upgrade = Some(*upgrade);
                 "upgrade scheduled"
             }
+            ProposalContent::ChangeConsensus { .. } => unreachable!("the model has one consensus"),
             ProposalContent::RegisterStatement { .. } => unreachable!("the model has no proofs"),
             ProposalContent::CancelUpgrade => {
                 let cancelled = self.scheduled_upgrade.take();

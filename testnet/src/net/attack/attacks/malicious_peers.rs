@@ -203,6 +203,16 @@ fn forge_block(truth: &FinalBlock, height: Height) -> FinalBlock {
             height: at,
             value: block,
             ..
+        }
+        | Certificate::Attested {
+            height: at,
+            value: block,
+            ..
+        }
+        | Certificate::Work {
+            height: at,
+            value: block,
+            ..
         } => (*at, *block) = (height, value),
     }
     forged

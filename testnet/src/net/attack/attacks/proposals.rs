@@ -27,6 +27,9 @@ const CONNECTION_TIME: Duration = Duration::from_secs(2);
 pub(super) async fn long_proposals(targets: &Targets, watch: &NodeMonitor) -> AttackRun {
     let mut done = AttackRun::default();
     let attacker = targets.attacker(Attack::LongProposals, 0);
+    if watch.consensus().has_forks() {
+        return AttackRun::skipped("this consensus has no rounds");
+    }
     let Some(key) = watch.validator_key() else {
         return AttackRun::skipped("no validator runs");
     };

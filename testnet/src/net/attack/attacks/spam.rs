@@ -82,14 +82,19 @@ pub(super) async fn replayed_votes(targets: &Targets, watch: &NodeMonitor) -> At
     let attacker = targets.attacker(Attack::ReplayedVotes, 0);
     // Full nodes send no votes: they receive those of the validators.
     let received = RefCell::new(VecDeque::new());
+    let channel = if watch.consensus().has_forks() {
+        Channel::Blocks
+    } else {
+        Channel::Consensus
+    };
     let deed = attack_each_node(targets, &attacker, async |mut peer| {
         let mut streams = peer.connect().await?;
-        let to_node = streams.to_node.remove(&Channel::Consensus);
-        let from_node = streams.from_node.remove(&Channel::Consensus);
+        let to_node = streams.to_node.remove(&channel);
+        let from_node = streams.from_node.remove(&channel);
         let (mut to_node, mut from_node) =
             to_node.zip(from_node).ok_or(DisconnectReason::Closed)?;
         tokio::select! {
-            ended = record(&mut from_node, &received) => ended,
+            ended = record(&mut from_node, channel, &received) => ended,
             ended = repeat(&mut to_node, &received) => ended,
         }
     });
@@ -108,12 +113,13 @@ pub(super) async fn replayed_votes(targets: &Targets, watch: &NodeMonitor) -> At
 /// Records the last messages of a node.
 async fn record(
     from_node: &mut Stream,
+    channel: Channel,
     received: &RefCell<VecDeque<Vec<u8>>>,
 ) -> Result<(), DisconnectReason> {
     loop {
         let message = receive(from_node).await?;
         // The first frame is the hello message.
-        if pyralog_consensus::Message::decode(&message).is_ok() {
+        if pyralog_driver::NetworkMessage::decode(channel, &message).is_ok() {
             let mut received = received.borrow_mut();
             received.push_back(frame(&message));
             if received.len() > REPLAYED_MESSAGE_COUNT {

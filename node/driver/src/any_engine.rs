@@ -4,6 +4,7 @@ use pyralog_consensus::{Effect, Engine, Input, Tick};
 use pyralog_genesis::{Consensus, RoundTiming};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
+use pyralog_raft_engine::Raft;
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
 
@@ -11,34 +12,45 @@ use pyralog_tendermint::Tendermint;
 /// network transfers everything twice. Too high: a lost vote costs as much as a round.
 const RESEND_INTERVAL: DurationMs = DurationMs::new(500);
 
-/// Any of the consensus engines.
+/// Any of the engines that decide one height at a time.
 #[derive(Debug)]
-pub(crate) enum AnyEngine {
+pub enum AnyEngine {
+    /// A single validator.
     Solo(Solo),
+    /// PBFT.
     Pbft(Box<Pbft>),
+    /// Tendermint, also among zones.
     Tendermint(Box<Tendermint>),
+    /// Raft.
+    Raft(Box<Raft>),
+    /// No engine: the chain has forks, and the driver runs a [`pyralog_forks::ForkEngine`].
+    Idle,
 }
 
 impl AnyEngine {
     /// Creates the engine of a network, for the validator with this address or for a full
     /// node.
-    pub(crate) fn of(consensus: &Consensus, own: Option<Address>) -> Self {
+    pub fn of(consensus: &Consensus, own: Option<Address>) -> Self {
         match consensus {
             Consensus::Solo(timing) => Self::Solo(Solo::new(timing.block_interval, own)),
             Consensus::Pbft(timing) => Self::Pbft(Box::new(Pbft::new(pbft_settings(timing), own))),
-            Consensus::Tendermint(timing) => {
+            Consensus::Raft(timing) => {
+                let settings = pyralog_raft_engine::Settings {
+                    block_interval: timing.empty_block_interval,
+                    election_timeout: timing.election_timeout,
+                    resend_interval: DurationMs::new(timing.election_timeout.get() / 2),
+                };
+                Self::Raft(Box::new(Raft::new(settings, own)))
+            }
+            Consensus::Pow { .. }
+            | Consensus::Pos { .. }
+            | Consensus::PowPos { .. }
+            | Consensus::PosPowFallback { .. } => Self::Idle,
+            Consensus::Tendermint(timing) | Consensus::Zoned(timing) => {
                 let engine = Tendermint::new(tendermint_settings(timing), own);
                 Self::Tendermint(Box::new(engine))
             }
         }
-    }
-}
-
-/// Returns the maximum time between blocks while there are no transactions.
-pub(crate) const fn block_interval(consensus: &Consensus) -> DurationMs {
-    match consensus {
-        Consensus::Solo(timing) => timing.block_interval,
-        Consensus::Pbft(timing) | Consensus::Tendermint(timing) => timing.empty_block_interval,
     }
 }
 
@@ -69,6 +81,8 @@ impl Engine for AnyEngine {
             Self::Solo(engine) => engine.step(now, input, effects),
             Self::Pbft(engine) => engine.step(now, input, effects),
             Self::Tendermint(engine) => engine.step(now, input, effects),
+            Self::Raft(engine) => engine.step(now, input, effects),
+            Self::Idle => {}
         }
     }
 
@@ -77,6 +91,8 @@ impl Engine for AnyEngine {
             Self::Solo(engine) => engine.message_count(),
             Self::Pbft(engine) => engine.message_count(),
             Self::Tendermint(engine) => engine.message_count(),
+            Self::Raft(engine) => engine.message_count(),
+            Self::Idle => 0,
         }
     }
 
@@ -84,6 +100,7 @@ impl Engine for AnyEngine {
         let most = [
             Solo::message_count_max(validator_count),
             <Pbft>::message_count_max(validator_count),
+            <Raft>::message_count_max(validator_count),
             <Tendermint>::message_count_max(validator_count),
         ];
         most.into_iter().max().unwrap_or_default()

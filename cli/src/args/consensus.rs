@@ -1,0 +1,20 @@
+//! `pyralog consensus …`
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ConsensusCommand {
+    /// Say which faults a network tolerates, what "final" means, and what that costs
+    #[command(after_help = "\
+Describes the consensus and the validators of genesis. Governance may have
+changed both since: `pyralog status` shows the consensus in force.
+
+Examples:
+  pyralog consensus explain net.toml")]
+    Explain {
+        /// Genesis document
+        genesis: PathBuf,
+    },
+}

@@ -1,0 +1,282 @@
+//! Casper FFG: collects attestations into links, justifies and finalizes checkpoints, and detects
+//! slashable attestations.
+//!
+//! Unlike in Ethereum, attestations are not part of blocks. A link with a quorum is self-contained, and a
+//! node accepts it without the link that justified its source: an honest signer has seen that.
+//!
+//! Invariant: the epoch of the justified checkpoint never decreases.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use pyralog_consensus::{SignatureClaim, Verifier};
+use pyralog_primitives::attestation::{Attestation, EpochCheckpoint, Link, QuorumLink};
+use pyralog_primitives::finality::FinalityRule;
+use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::{Address, BlockId, Epoch, TimestampMs, VotingPower};
+
+use crate::interface::{Settings, Violation};
+use crate::tree::BlockTree;
+
+/// Number of attestations that are remembered of each validator. Too low: a surround vote over more epochs
+/// is not detected. Too high: memory, 184 bytes each.
+const HISTORY_COUNT_MAX: usize = 256;
+/// Maximum number of links that wait for their blocks. Too low: a node that lags misses a link that
+/// finalizes, and waits for the next.
+const PENDING_COUNT_MAX: usize = 4;
+
+/// See the [module](self).
+#[derive(Debug, Default)]
+pub(crate) struct Casper {
+    /// Attestations of each validator, in order of arrival. No two conflict.
+    history: BTreeMap<Address, VecDeque<Attestation>>,
+    /// Validators with conflicting attestations. They have no say in the fork choice.
+    equivocators: BTreeSet<Address>,
+    /// The latest links with a majority, by the epoch of their targets.
+    pending: BTreeMap<Epoch, QuorumLink>,
+    justified: Option<QuorumLink>,
+    /// Link that finalizes a block of the tree.
+    finalizing: Option<QuorumLink>,
+}
+
+/// Result of receiving a valid attestation.
+pub(crate) enum Received {
+    /// The attestation is known, or of no use.
+    Ignored,
+    New,
+    Conflicting(Box<Evidence>),
+}
+
+impl Casper {
+    pub(crate) const fn justified(&self) -> Option<&QuorumLink> {
+        self.justified.as_ref()
+    }
+
+    pub(crate) const fn finalizing(&self) -> Option<&QuorumLink> {
+        self.finalizing.as_ref()
+    }
+
+    /// Returns the source of the next attestation.
+    pub(crate) fn source(&self) -> EpochCheckpoint {
+        self.justified()
+            .map_or(EpochCheckpoint::ERA_START, |quorum| quorum.link.target)
+    }
+
+    /// Receives an attestation during `epoch`.
+    pub(crate) fn on_attestation(
+        &mut self,
+        settings: &Settings,
+        epoch: Epoch,
+        attestation: &Attestation,
+        verifier: &impl Verifier,
+    ) -> Result<Received, Violation> {
+        let Attestation {
+            link,
+            validator,
+            signature,
+        } = *attestation;
+        if link.era != settings.era || self.equivocators.contains(&validator) {
+            return Ok(Received::Ignored);
+        }
+        let member = settings.validators.member(&validator);
+        let member = member.filter(|_| link.source.epoch < link.target.epoch);
+        let key = member.ok_or(Violation::Attestation(validator))?.key;
+        let history = self.history.entry(validator).or_default();
+        let conflicting = history
+            .iter()
+            .find(|other| other.link.conflicts_with(&link))
+            .copied();
+        // Other epochs are not stored, so that a validator cannot flush its history.
+        let is_current = link.target.epoch.get().abs_diff(epoch.get()) <= 1;
+        if conflicting.is_none() && (!is_current || history.iter().any(|other| other.link == link))
+        {
+            return Ok(Received::Ignored);
+        }
+        let bytes = link.sign_bytes(settings.genesis);
+        let verified = verifier.verify(&[SignatureClaim {
+            key,
+            bytes,
+            signature,
+        }]);
+        verified.map_err(|_| Violation::Attestation(validator))?;
+        if let Some(other) = conflicting {
+            self.equivocators.insert(validator);
+            let evidence = Evidence::conflicting_attestations(other, *attestation);
+            return Ok(Received::Conflicting(Box::new(evidence)));
+        }
+        if history.len() == HISTORY_COUNT_MAX {
+            history.pop_front();
+        }
+        history.push_back(*attestation);
+        self.assemble(settings, link);
+        Ok(Received::New)
+    }
+
+    /// Iterates over the attestations of a validator that may be for a current epoch.
+    fn recent(&self, validator: &Address) -> impl Iterator<Item = &Attestation> {
+        // Only three epochs are accepted at a time.
+        self.history
+            .get(validator)
+            .into_iter()
+            .flatten()
+            .rev()
+            .take(4)
+    }
+
+    fn assemble(&mut self, settings: &Settings, link: Link) {
+        let signature_of = |validator: &Address| {
+            let attestation = self
+                .recent(validator)
+                .find(|attestation| attestation.link == link);
+            attestation.map(|attestation| attestation.signature)
+        };
+        if link.target.epoch >= self.source().epoch {
+            let quorum = QuorumLink::assemble(link, &settings.validators, signature_of);
+            if self.is_new(settings, &quorum)
+                && has_quorum(settings, &quorum, FinalityRule::Majority)
+            {
+                self.add_pending(quorum);
+            }
+        }
+    }
+
+    /// Receives a link during `epoch`.
+    pub(crate) fn on_link(
+        &mut self,
+        settings: &Settings,
+        epoch: Epoch,
+        quorum: &QuorumLink,
+        verifier: &impl Verifier,
+    ) -> Result<(), Violation> {
+        let is_due = quorum.link.target.epoch.get() <= epoch.get().saturating_add(1);
+        if quorum.link.era != settings.era || !is_due || !self.is_new(settings, quorum) {
+            return Ok(());
+        }
+        let bytes = quorum.link.sign_bytes(settings.genesis);
+        let signatures = quorum.signatures(FinalityRule::Majority, &settings.validators);
+        let claim = |(key, signature)| SignatureClaim {
+            key,
+            bytes: bytes.clone(),
+            signature,
+        };
+        let claims: Vec<_> = signatures.map_err(Violation::Link)?.map(claim).collect();
+        verifier
+            .verify(&claims)
+            .map_err(|error| Violation::Link(error.into()))?;
+        self.add_pending(quorum.clone());
+        Ok(())
+    }
+
+    /// Reports whether a link is later than the justified one, and stronger than the known one of its epoch.
+    fn is_new(&self, settings: &Settings, quorum: &QuorumLink) -> bool {
+        let power = |quorum: &QuorumLink| quorum.signers.power(&settings.validators);
+        let epoch = quorum.link.target.epoch;
+        let oldest = self
+            .pending
+            .keys()
+            .next()
+            .filter(|_| self.pending.len() == PENDING_COUNT_MAX);
+        epoch > self.source().epoch
+            && oldest.is_none_or(|oldest| *oldest <= epoch)
+            && self
+                .pending
+                .get(&epoch)
+                .is_none_or(|known| power(known) < power(quorum))
+    }
+
+    /// Adds a link whose signatures are valid.
+    pub(crate) fn add_pending(&mut self, quorum: QuorumLink) {
+        self.pending.insert(quorum.link.target.epoch, quorum);
+        if self.pending.len() > PENDING_COUNT_MAX {
+            self.pending.pop_first();
+        }
+    }
+
+    /// Applies the links whose blocks are known. Returns those that justify a later checkpoint.
+    pub(crate) fn apply_links(
+        &mut self,
+        settings: &Settings,
+        tree: &BlockTree,
+        now: TimestampMs,
+    ) -> Vec<QuorumLink> {
+        let is_quorum_for = |quorum: &QuorumLink, checkpoint: EpochCheckpoint| {
+            let rule = match tree.summary(&checkpoint.block) {
+                Some(block) if block.height == checkpoint.height => settings
+                    .consensus
+                    .checkpoint_rule(checkpoint.epoch, block.time),
+                None if checkpoint.height < tree.last_final().height => FinalityRule::Supermajority,
+                _ => return false,
+            };
+            has_quorum(settings, quorum, rule)
+        };
+        // A recovery jails the validators that its link lacks, so it waits a slot for the slow ones.
+        let is_complete = |quorum: &QuorumLink| {
+            has_quorum(settings, quorum, FinalityRule::Supermajority)
+                || settings.consensus.slots().is_some_and(|slots| {
+                    let start = slots.epoch_start(quorum.link.target.epoch);
+                    now.get().saturating_sub(start.get()) >= slots.slot_duration.get()
+                })
+        };
+        let mut justifying = Vec::new();
+        for quorum in self.pending.values().filter(|quorum| is_complete(quorum)) {
+            let link = quorum.link;
+            if link.target.epoch <= self.source().epoch || !is_quorum_for(quorum, link.target) {
+                continue;
+            }
+            if link.is_finalizing()
+                && tree.block(&link.source.block).is_some()
+                && is_quorum_for(quorum, link.source)
+            {
+                self.finalizing = Some(quorum.clone());
+            }
+            self.justified = Some(quorum.clone());
+            justifying.push(quorum.clone());
+        }
+        let justified = self.source().epoch;
+        self.pending.retain(|epoch, _| *epoch > justified);
+        self.finalizing
+            .take_if(|quorum| tree.block(&quorum.link.source.block).is_none());
+        justifying
+    }
+
+    /// Returns the power behind each block that is the latest target of a validator, in `epoch` or the one
+    /// before. Returns nothing unless a majority attests, so that a few validators cannot override the work.
+    pub(crate) fn attested_power(
+        &self,
+        settings: &Settings,
+        epoch: Epoch,
+    ) -> BTreeMap<BlockId, u64> {
+        let mut powers = BTreeMap::new();
+        for validator in self
+            .history
+            .keys()
+            .filter(|validator| !self.equivocators.contains(validator))
+        {
+            let targets = self
+                .recent(validator)
+                .map(|attestation| attestation.link.target);
+            let current = targets.filter(|target| target.epoch.get() + 1 >= epoch.get());
+            if let Some(target) = current.max_by_key(|target| target.epoch)
+                && let Some(member) = settings.validators.member(validator)
+            {
+                *powers.entry(target.block).or_default() += member.power.get();
+            }
+        }
+        let total = VotingPower::new(powers.values().sum());
+        if !FinalityRule::Majority.is_quorum(&settings.validators, total) {
+            powers.clear();
+        }
+        powers
+    }
+
+    /// Iterates over the targets of the links that wait for their blocks.
+    pub(crate) fn pending_targets(&self) -> impl Iterator<Item = EpochCheckpoint> {
+        self.pending.values().map(|quorum| quorum.link.target)
+    }
+}
+
+fn has_quorum(settings: &Settings, quorum: &QuorumLink, rule: FinalityRule) -> bool {
+    rule.is_quorum(
+        &settings.validators,
+        quorum.signers.power(&settings.validators),
+    )
+}

@@ -182,11 +182,13 @@ mod tests {
             &[[65_536, 1]; 6],
             &[[1, 1]; 7],
             &[[-1, 1]],
-            &[[0, 1]],
             &[[1, i32::MAX]],
         ] {
             let error = decode_binary(&message(dimensions), &array).unwrap_err();
             assert_eq!(error.code(), "22P03", "{dimensions:?}");
         }
+        // tokio-postgres sends an empty array in this form.
+        let empty = decode_binary(&message(&[[0, 1]]), &array).unwrap();
+        assert_eq!(empty.to_string(), "{}");
     }
 }

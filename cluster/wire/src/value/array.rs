@@ -99,5 +99,9 @@ pub(super) fn decode(message: &[u8], type_info: &TypeInfo) -> Option<Result<Arra
         elements.push(element);
     }
     reader.finish(())?;
+    // Some drivers send an empty array as a dimension of length 0. PostgreSQL accepts this.
+    if elements.is_empty() {
+        dimensions.clear();
+    }
     Array::new(dimensions, elements).ok().map(Ok)
 }

@@ -1,9 +1,11 @@
 //! Members of a cluster as processes: one is killed, the others go on.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -34,10 +36,17 @@ struct ProxiedNetwork {
 
 /// Returns addresses with different ports that nobody uses.
 pub(crate) fn unused_addresses(count: usize) -> Vec<SocketAddr> {
-    let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-    let listeners: Vec<TcpListener> = listeners.collect();
-    let addresses = listeners.iter().map(TcpListener::local_addr);
-    addresses.collect::<Result<_, _>>().unwrap()
+    // The system may choose a port again until the process of another test has bound it.
+    static CHOSEN: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
+    let choose = || {
+        TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+    };
+    let addresses = std::iter::repeat_with(choose);
+    let new = addresses.filter(|address| CHOSEN.lock().unwrap().insert(*address));
+    new.take(count).collect()
 }
 
 /// Returns the settings of a client of the member with this port.

@@ -56,7 +56,7 @@ impl PartitionSnapshot {
     }
 
     /// Reads a record; `None` if its content is no longer retained.
-    pub(crate) fn record(&self, index: LeafIndex) -> Result<Option<KeyedRow>, ReadError> {
+    pub fn record(&self, index: LeafIndex) -> Result<Option<KeyedRow>, ReadError> {
         let key = self.record_key(index)?;
         key.map(|key| self.find_content(&self.reader(), index, key))
             .transpose()
@@ -73,7 +73,8 @@ impl PartitionSnapshot {
         ))
     }
 
-    fn record_key(&self, index: LeafIndex) -> Result<Option<Vec<u8>>, ReadError> {
+    /// Reads the key of the row that a record has changed; `None` if it is no longer retained.
+    pub fn record_key(&self, index: LeafIndex) -> Result<Option<Vec<u8>>, ReadError> {
         let key = LogKey {
             partition: self.id,
             index,

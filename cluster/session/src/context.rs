@@ -16,6 +16,7 @@ use pyralog_sql::{
 use pyralog_wire::{Interrupt, ScramVerifier};
 use tokio::task::block_in_place;
 
+use crate::changes;
 use crate::database::{Database, now, read_error};
 use crate::leader::{
     LeaderClient, LockRequest, Operation, Output, unexpected_response, wait_blocking,
@@ -359,6 +360,9 @@ impl pyralog_sql::Session for Context<'_> {
 
 impl SystemCatalog for Context<'_> {
     fn relation(&self, schema: &str, name: &str) -> Option<SystemRelation> {
+        if (schema, name) == ("pg_catalog", changes::NAME) {
+            return Some(changes::relation(self.client.database.downgrade()));
+        }
         SystemTables.relation(schema, name)
     }
 

@@ -48,6 +48,7 @@ mod activity;
 mod anchoring;
 mod archive;
 mod block;
+mod changes;
 mod commands;
 mod context;
 mod control;

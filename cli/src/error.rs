@@ -95,6 +95,21 @@ pub(crate) enum CliError {
     #[error(transparent)]
     Mirror(#[from] pyralog_mirror::MirrorError),
     #[error(transparent)]
+    Gossip(#[from] pyralog_gossip::GossipError),
+    #[error("{site}: {problem}")]
+    GossipSite {
+        site: String,
+        problem: pyralog_gossip::GossipError,
+    },
+    #[error(
+        "the sites have not converged; if this lasts, read the log of `pyralog gossip run` at each"
+    )]
+    NotConverged,
+    #[error("invalid counter '{0}': expected TABLE.COLUMN, with the table as it follows --table")]
+    GossipCounter(String),
+    #[error("cannot read certificates from {}: {source}", path.display())]
+    TrustedCertificates { path: PathBuf, source: io::Error },
+    #[error(transparent)]
     OpenDatabase(#[from] pyralog_pyramid::OpenError),
     #[error("cannot create {}: {source}", path.display())]
     CreateDirectory { path: PathBuf, source: io::Error },

@@ -1,6 +1,7 @@
 //! Exit codes of errors; [`Exit`] defines their meaning.
 
 use pyralog_console::{CommandError, Exit};
+use pyralog_gossip::GossipError;
 use pyralog_guard::ImportError;
 use pyralog_keys::KeystoreError;
 use pyralog_light::{LightError, ProviderError};
@@ -22,6 +23,7 @@ impl CommandError for CliError {
             | Self::AmbiguousGuard { .. }
             | Self::UnknownHost(_)
             | Self::MemberOfCluster { .. }
+            | Self::GossipCounter(_)
             | Self::InvalidTime(_) => Exit::Usage,
             Self::Access(error) if error.is_usage() => Exit::Usage,
             Self::GuardInUse { .. }
@@ -50,6 +52,11 @@ impl CommandError for CliError {
                 ProviderError::Unreachable(_),
             )))
             | Self::ConnectionLost { .. }
+            | Self::Gossip(GossipError::Connection(_))
+            | Self::GossipSite {
+                problem: GossipError::Connection(_),
+                ..
+            }
             | Self::Mirror(MirrorError::Connection { .. }) => Exit::Unavailable,
             Self::Node(problem)
             | Self::AuditNeedsNode(problem)
@@ -133,6 +140,10 @@ impl CommandError for CliError {
             | Self::NoKnownSigner(_)
             | Self::LogFull(_)
             | Self::NotCosigned { .. }
+            | Self::Gossip(_)
+            | Self::GossipSite { .. }
+            | Self::NotConverged
+            | Self::TrustedCertificates { .. }
             | Self::Mirror(_) => Exit::Runtime,
         }
     }

@@ -8,6 +8,7 @@ mod db;
 mod events;
 mod evidence;
 mod genesis;
+mod gossip;
 mod gov;
 mod keys;
 mod light;
@@ -46,6 +47,7 @@ pub(crate) use genesis::{
     AddAccount, AddBootstrapPeer, AddValidator, FetchGenesis, GenesisCommand, NewGenesis,
     WriteGentx,
 };
+pub(crate) use gossip::{GossipCommand, InitGossip, LocalSite, PeerSites, RunGossip, ShowGossip};
 pub(crate) use gov::{GovCommand, ProposeCommand, RelationKind};
 pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,
@@ -187,6 +189,9 @@ Examples:
   pyralog mirror postgresql://postgres@db/shop --remove"
     )]
     Mirror(MirrorTables),
+    /// Replicate tables between independent databases that all accept writes
+    #[command(subcommand)]
+    Gossip(GossipCommand),
     /// Verify a database against its record log and the chain
     #[command(after_help = "\
 Reads all data of a database that no server has open. Recomputes the record of

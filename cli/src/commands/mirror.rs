@@ -53,7 +53,7 @@ pub(super) fn run(args: &MirrorTables, context: &Context<'_>) -> Result<(), CliE
 }
 
 /// Returns the settings of a connection.
-fn config(
+pub(super) fn config(
     url: &ServerUrl,
     password_file: Option<&PathBuf>,
     console: &Console,

@@ -12,6 +12,7 @@ pub(crate) mod evidence;
 mod fetch;
 mod genesis;
 mod genesis_add;
+mod gossip;
 mod gov;
 mod guard;
 mod json_file;
@@ -78,6 +79,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Monitor(args) => return monitor::run(args, context),
         Command::Demo(DemoCommand::Tamper(args)) => audit::tamper(args, console)?,
         Command::Prove(args) => rows::prove(args, context)?,
+        Command::Gossip(verb) => gossip::run(verb, context)?,
         Command::Mirror(args) => mirror::run(args, context)?,
         Command::Light(LightCommand::Verify(args)) => light::verify(args, console)?,
         Command::Light(LightCommand::Sync(args)) => light_client::sync(args, context)?,

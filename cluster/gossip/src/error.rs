@@ -1,0 +1,98 @@
+//! Errors of gossip replication.
+
+use std::time::Duration;
+
+use crate::protocol::{CLOCK_DRIFT_MAX, ROW_BYTES_MAX};
+
+/// Failure of a step of replication. It loses nothing: the step can be repeated.
+#[derive(Debug, thiserror::Error)]
+pub enum GossipError {
+    /// The database is unreachable, or unavailable for now.
+    #[error("no connection to the database: {0}")]
+    Connection(String),
+    /// The database refused a statement or the login.
+    #[error("the database returned an error: {0}")]
+    Refused(String),
+    /// A server on another machine would not be authenticated.
+    #[error("cannot authenticate the server {0}; pass its certificate with --trusted-certs")]
+    Unauthenticated(String),
+    /// The database is not a site.
+    #[error("the database is not set up for gossip replication; run `pyralog gossip init` for it")]
+    NotInitialized,
+    /// A table cannot be replicated as it is defined.
+    #[error("cannot replicate table {table}: {problem}")]
+    Table {
+        /// Name of the table.
+        table: String,
+        /// Cause, and what to do.
+        problem: String,
+    },
+    /// A row exceeds the limit.
+    #[error(
+        "row ({key}) of table {table} has more than {} MiB; remove it with ERASE",
+        ROW_BYTES_MAX >> 20
+    )]
+    RowTooLarge {
+        /// Name of the table.
+        table: String,
+        /// Primary key.
+        key: String,
+    },
+    /// The rows of a batch need too much memory. A smaller batch succeeds.
+    #[error("a batch of rows is too large")]
+    BatchTooLarge,
+    /// A local transaction got in the way. Another attempt may succeed.
+    #[error("local transactions lock or change the same rows; end those that stay open")]
+    Conflict,
+    /// One of the sites is reading the rows that its tables had before.
+    #[error(
+        "one of the sites is importing its tables; wait until `pyralog gossip run` has done so"
+    )]
+    Importing,
+    /// The sites have different tables.
+    #[error(
+        "the sites differ in their replicated tables, or in columns, constraints or counters; \
+         make them equal"
+    )]
+    OtherDefinitions,
+    /// The peer has the id of the local site.
+    #[error("the peer is this site or a copy of its files; begin each site with a new database")]
+    SameSite,
+    /// A timestamp is this far ahead of the local clock.
+    #[error(
+        "a change is {} s ahead of the local clock, at most {} s are accepted; correct the clocks",
+        .0.as_secs(), CLOCK_DRIFT_MAX.as_secs()
+    )]
+    ClockDrift(Duration),
+    /// The version vector would have more than this many entries.
+    #[error("more than {0} sites have written; set up all sites again")]
+    TooManySites(usize),
+    /// The schema `pyralog_gossip` has unexpected content.
+    #[error(
+        "invalid replication state: {0}; check that all sites run the same version, and that \
+         nobody else writes to the schema pyralog_gossip"
+    )]
+    Corrupt(&'static str),
+    /// The system has no random numbers.
+    #[error("cannot choose an id for the site: {0}")]
+    Random(getrandom::Error),
+}
+
+impl From<tokio_postgres::Error> for GossipError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        let Some(response) = error.as_db_error() else {
+            return Self::Connection(match std::error::Error::source(&error) {
+                Some(cause) => format!("{error}: {cause}"),
+                None => error.to_string(),
+            });
+        };
+        let parts = [Some(response.message()), response.detail(), response.hint()];
+        let message = parts.into_iter().flatten().collect::<Vec<_>>().join("; ");
+        match response.code().code() {
+            // Serialization failure, deadlock, lock timeout, unique violation.
+            "40001" | "40P01" | "55P03" | "23505" => Self::Conflict,
+            code if code.starts_with("08") || code.starts_with("57") => Self::Connection(message),
+            _ => Self::Refused(message),
+        }
+    }
+}

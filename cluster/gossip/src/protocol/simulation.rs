@@ -1,0 +1,363 @@
+//! Seeded simulation of sites, their clients and their agents.
+//!
+//! A run has two phases. In the first, clients write while calls fail, agents crash, the network is
+//! partitioned, deltas are lost, duplicated and reordered, clocks jump, and columns change. In the second, all faults end,
+//! and the sites must converge within a bounded number of rounds, each pulling from its neighbours only.
+//!
+//! Each fourth seed also restores sites from backups. These lose writes, so only convergence is checked.
+//! The other seeds must converge without Merkle anti-entropy.
+//!
+//! `PYRALOG_SEEDS` sets the number of seeds, and `PYRALOG_SEED` runs a single one.
+
+mod database;
+mod oracle;
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+
+use self::database::{COUNTER, Connection, Database, OLD_COLUMN, REGISTERS};
+use self::oracle::Oracle;
+use super::{Delta, Key, Operation, Progress, Repair, Replica as _, Values, capture, merge, pull};
+use crate::GossipError;
+
+const SEEDS: u64 = 300;
+/// Events in the phase with faults.
+const STEPS: usize = 4_000;
+/// Rounds within which the sites must converge after it.
+const HEALED_ROUNDS_MAX: usize = 12;
+/// Tasks that run at the same time.
+const TASKS_MAX: usize = 6;
+/// Milliseconds since 1970 at the start.
+const START: u64 = 1_800_000_000_000;
+
+type Shared = Rc<RefCell<World>>;
+type Task = Pin<Box<dyn Future<Output = Result<(), GossipError>>>>;
+
+/// State of a run.
+struct World {
+    rng: ChaCha8Rng,
+    /// True time in milliseconds.
+    time: u64,
+    databases: Vec<Database>,
+    /// Sites that cannot reach any other.
+    isolated: BTreeSet<usize>,
+    /// Deltas in flight, with their receivers.
+    network: Vec<(usize, Delta)>,
+    has_faults: bool,
+    has_restores: bool,
+    oracle: Oracle,
+    /// Source of connection ids, and of keys and values that occur once.
+    last_number: u64,
+    commits: u64,
+}
+
+impl World {
+    fn below(&mut self, bound: usize) -> usize {
+        usize::try_from(self.rng.next_u64() % bound as u64).unwrap()
+    }
+
+    fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+
+    fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    fn new(seed: u64) -> Self {
+        let mut world = Self {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            time: START,
+            databases: Vec::new(),
+            isolated: BTreeSet::new(),
+            network: Vec::new(),
+            has_faults: true,
+            has_restores: seed % 4 == 3,
+            oracle: Oracle::default(),
+            last_number: 0,
+            commits: 0,
+        };
+        // Some sites begin with the same dump.
+        let dump: Vec<_> = (0..4)
+            .map(|number| {
+                let mut row = world.new_row(0);
+                row.insert(OLD_COLUMN.to_owned(), None);
+                (key("dump", number), row)
+            })
+            .collect();
+        world.oracle.on_dump(&dump);
+        for site in 0..3 + world.below(3) {
+            let has_dump = site == 0 || world.one_in(2);
+            let id = world.rng.next_u64().cast_signed();
+            let rows = if has_dump { dump.as_slice() } else { &[] };
+            world.databases.push(Database::new(id, world.time, rows));
+            world.time += 1;
+        }
+        world
+    }
+
+    fn new_row(&mut self, count: i64) -> Values {
+        let mut row = Values::from([(COUNTER.to_owned(), Some((count + 100).to_string()))]);
+        for name in REGISTERS {
+            row.insert(name.to_owned(), Some(self.next_number().to_string()));
+        }
+        row
+    }
+
+    /// Commits a write of a client, unless an agent has locked the row.
+    fn write(&mut self, site: usize) {
+        let key = match self.below(8) {
+            0 => key("once", self.next_number()),
+            1..4 => key("shared", self.below(3) as u64),
+            _ => {
+                let count = self.databases[site].table.len();
+                let index = self.below(count.max(1));
+                let found = self.databases[site].table.keys().nth(index);
+                found.cloned().unwrap_or_else(|| key("shared", 0))
+            }
+        };
+        let database = &self.databases[site];
+        if database.is_locked(&key) {
+            return;
+        }
+        let last_column = database.last_column();
+        let before = database.table.get(&key).cloned();
+        // An update before the import counts as a write of the whole row.
+        let may_update = self.has_restores || key.values[0] != "dump" || database.has_state(&key);
+        let increment = i64::try_from(self.below(19)).unwrap() - 9;
+        let (operation, mut row) = match before.clone() {
+            None => (Operation::Insert, self.new_row(increment)),
+            Some(_) if self.one_in(5) => (Operation::Delete, Values::new()),
+            Some(_) if !may_update => return,
+            Some(row) => (Operation::Update, row),
+        };
+        let value = Some(self.next_number().to_string());
+        match (operation, self.below(5)) {
+            (Operation::Insert, _) | (Operation::Update, 0) => {
+                row.insert(last_column.to_owned(), value.filter(|_| increment > -5));
+            }
+            (Operation::Update, choice @ (1 | 2)) => {
+                row.insert(REGISTERS[choice - 1].to_owned(), value);
+            }
+            (Operation::Update, _) => {
+                let count = oracle::count(Some(&row)) + increment;
+                row.insert(COUNTER.to_owned(), Some(count.to_string()));
+            }
+            _ => {}
+        }
+        let is_erasure = operation == Operation::Delete && key.values[0] == "once" && increment > 0;
+        let after = (operation != Operation::Delete).then_some(&row);
+        let write = self
+            .oracle
+            .on_write(site, &key, before.as_ref(), after, self.time);
+        let database = &mut self.databases[site];
+        database.apply(self.time, operation, key.clone(), row, Some(write));
+        if is_erasure {
+            database.erase(&key);
+        }
+    }
+
+    fn inject_fault(&mut self, site: usize, backups: &mut [Database]) {
+        match self.below(8) {
+            0 => drop(self.isolated.insert(site)),
+            1 | 2 => drop(self.isolated.remove(&site)),
+            3 => self.databases[site].restart(),
+            4 if self.oracle.has_skew => {
+                let skew_max = if self.one_in(10) { 600_000 } else { 20_000 };
+                let skew = self.below(skew_max) as u64;
+                self.databases[site].set_skew(skew);
+                self.oracle.skew_max = self.oracle.skew_max.max(skew);
+            }
+            5 if self.has_restores => backups[site] = self.databases[site].clone(),
+            6 if self.has_restores => self.databases[site].restore(&backups[site]),
+            _ => {}
+        }
+    }
+}
+
+fn key(kind: &str, number: u64) -> Key {
+    Key {
+        table: format!("table{}", number % 2),
+        values: vec![kind.to_owned(), number.to_string()],
+    }
+}
+
+/// Returns a random step of an agent.
+fn new_task(shared: &Shared, site: usize) -> Task {
+    let mut world = shared.borrow_mut();
+    let count = world.databases.len();
+    let peer = (site + 1 + world.below(count - 1)) % count;
+    let limit = [1, 2, 5, 100, 100, 100][world.below(6)];
+    let in_flight = world.network.len();
+    let delivery = (in_flight > 0 && world.one_in(2)).then(|| {
+        let index = world.below(in_flight);
+        if world.one_in(4) {
+            return world.network[index].clone();
+        }
+        world.network.swap_remove(index)
+    });
+    let kind = world.below(12);
+    let has_repairs = world.has_restores || world.oracle.has_skew;
+    drop(world);
+    let shared = Rc::clone(shared);
+    Box::pin(async move {
+        if let Some((site, delta)) = delivery {
+            let mut local = Connection::open(&shared, site, site);
+            return merge(&mut local, &delta, limit).await.map(drop);
+        }
+        let mut local = Connection::open(&shared, site, site);
+        let mut peer = Connection::open(&shared, site, peer);
+        let send = |delta: Option<Delta>| {
+            let delta = delta.map(|delta| (site, delta));
+            shared.borrow_mut().network.extend(delta);
+        };
+        match kind {
+            0..4 => drop(capture(&mut local, limit).await?),
+            4 if has_repairs => {
+                let mut repair = Repair::new();
+                while !repair.is_finished() {
+                    if let Some(delta) = repair.step(&mut local, &mut peer, limit).await? {
+                        send(Some(delta));
+                        repair.on_merged();
+                    }
+                }
+            }
+            _ => send(pull(&local.site().await?, &mut peer, limit).await?),
+        }
+        Ok(())
+    })
+}
+
+fn poll<T>(future: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Poll<T> {
+    future.poll(&mut Context::from_waker(Waker::noop()))
+}
+
+fn run_with_faults(shared: &Shared) {
+    let mut tasks: Vec<Task> = Vec::new();
+    let mut backups = shared.borrow().databases.clone();
+    let migration_step = shared.borrow_mut().below(3 * STEPS);
+    for step in 0..STEPS {
+        let mut world = shared.borrow_mut();
+        world.time += world.below(20) as u64;
+        let site = world.below(backups.len());
+        let index = world.below(tasks.len().max(1));
+        let event = world.below(200);
+        match event {
+            0..16 => world.write(site),
+            16 | 17 => world.inject_fault(site, &mut backups),
+            18 | 19 if step >= migration_step => world.databases[site].migrate(),
+            _ => {}
+        }
+        drop(world);
+        match event {
+            20 if !tasks.is_empty() => drop(tasks.swap_remove(index)),
+            21..50 if tasks.len() < TASKS_MAX => tasks.push(new_task(shared, site)),
+            50.. if !tasks.is_empty() => {
+                if let Poll::Ready(result) = poll(tasks[index].as_mut()) {
+                    assert!(
+                        !matches!(result, Err(GossipError::Corrupt(_))),
+                        "{result:?}"
+                    );
+                    drop(tasks.swap_remove(index));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Lets each site capture its changes, and merge those of its neighbours in a line.
+async fn healed_round(shared: &Shared, limit: usize) -> Result<(), GossipError> {
+    let count = shared.borrow().databases.len();
+    for site in 0..count {
+        let mut local = Connection::open(shared, site, site);
+        while capture(&mut local, limit).await? == Progress::Partial {}
+    }
+    let links = (1..count).flat_map(|site| [(site, site - 1), (site - 1, site)]);
+    for (site, peer) in links {
+        let mut local = Connection::open(shared, site, site);
+        let mut peer = Connection::open(shared, site, peer);
+        while let Some(delta) = pull(&local.site().await?, &mut peer, limit).await? {
+            while merge(&mut local, &delta, limit).await? == Progress::Partial {}
+        }
+        let mut repair = Repair::new();
+        while shared.borrow().has_restores && !repair.is_finished() {
+            if let Some(delta) = repair.step(&mut local, &mut peer, limit).await? {
+                while merge(&mut local, &delta, limit).await? == Progress::Partial {}
+                repair.on_merged();
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Ends all faults, and runs rounds until one commits nothing.
+fn heal(shared: &Shared) {
+    let limit = {
+        let mut world = shared.borrow_mut();
+        world.has_faults = false;
+        world.isolated.clear();
+        // The clocks are corrected, and time passes until it has reached all timestamps.
+        world.databases.iter_mut().for_each(|own| own.set_skew(0));
+        world.time += world.oracle.skew_max;
+        if world.databases.iter().any(|own| own.is_migrated) {
+            world.databases.iter_mut().for_each(Database::migrate);
+        }
+        [1, 3, 100][world.below(3)]
+    };
+    for _ in 0..HEALED_ROUNDS_MAX {
+        let commits = shared.borrow().commits;
+        let mut round = pin!(healed_round(shared, limit));
+        let mut polls = (0..1_000_000).map(|_| poll(round.as_mut()));
+        let result = polls.find(Poll::is_ready).expect("a round does not end");
+        assert!(matches!(result, Poll::Ready(Ok(()))), "{result:?}");
+        if shared.borrow().commits == commits {
+            return;
+        }
+    }
+    panic!("the sites still write after {HEALED_ROUNDS_MAX} rounds");
+}
+
+/// Runs a seed, and returns the number of merged rows during the faults.
+fn run(seed: u64) -> u64 {
+    let mut world = World::new(seed);
+    world.oracle.has_skew = seed % 2 == 1 || world.one_in(2);
+    world.oracle.is_strict = !world.has_restores;
+    let shared = Rc::new(RefCell::new(world));
+    run_with_faults(&shared);
+    let merged = shared.borrow().oracle.merged_rows;
+    heal(&shared);
+    let world = shared.borrow();
+    for database in &world.databases {
+        assert_eq!(database.table, world.databases[0].table, "tables differ");
+        assert_eq!(database.rows, world.databases[0].rows, "states differ");
+    }
+    world.oracle.check_outcome(&world.databases[0].table);
+    merged
+}
+
+#[test]
+fn sites_converge_and_lose_nothing_under_faults() {
+    let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().unwrap());
+    let seeds = match variable("PYRALOG_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => 0..variable("PYRALOG_SEEDS").unwrap_or(SEEDS),
+    };
+    let (count, mut merged) = (seeds.end - seeds.start, 0);
+    for seed in seeds {
+        let outcome = std::panic::catch_unwind(|| run(seed));
+        merged += outcome.unwrap_or_else(|_| panic!("repeat it with PYRALOG_SEED={seed}"));
+    }
+    println!("{count} seeds; merges wrote {merged} rows during the faults");
+    assert!(
+        count < SEEDS || merged > 20 * count,
+        "the faults allow too little"
+    );
+}

@@ -28,6 +28,9 @@ MIRROR_MINUTES ?= 0
 # Number of one-minute runs of `make cluster`.
 CLUSTER_RUNS ?= 20
 
+# Seconds for which `make gossip` writes to three sites.
+GOSSIP_SECONDS ?= 3600
+
 # Scale factor of `make tpch`: 1 is about 1 GB.
 TPCH_SCALE ?= 1
 
@@ -124,6 +127,12 @@ cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under fault
 	@for run in $$(seq $(CLUSTER_RUNS)); do \
 		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
 	done
+
+.PHONY: gossip
+gossip: bootstrap ## simulate gossip replication, then write to three sites under faults for GOSSIP_SECONDS (an hour)
+	$(call say,Building the tests)
+	@PYRALOG_SEEDS=20000 $(CARGO) test --locked -p pyralog-gossip --lib -- --nocapture
+	@PYRALOG_SECONDS=$(GOSSIP_SECONDS) $(CARGO) test --locked --workspace --test cli -- --nocapture gossip_faults
 
 .PHONY: abci
 abci: bootstrap ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)

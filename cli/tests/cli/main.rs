@@ -10,6 +10,8 @@ mod events;
 mod fake_node;
 mod gateways;
 mod genesis;
+mod gossip;
+mod gossip_faults;
 mod guard;
 mod histories;
 mod http_server;

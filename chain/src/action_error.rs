@@ -220,7 +220,7 @@ action_errors! {
     92 ApplicationError "application_error"
         "the ABCI application has returned an error code for the transaction",
     93 UnsupportedConsensus "unsupported_consensus"
-        "no network can change to solo or pow, only raft to raft, and zoned not to proof of stake",
+        "unsupported consensus change: solo and pow are never allowed, raft only from raft, and proof of stake not from zoned",
     94 ConsensusChangeScheduled "consensus_change_scheduled"
         "another change of the consensus is scheduled; wait for its height",
     95 ConsensusChangeTooSoon "consensus_change_too_soon"

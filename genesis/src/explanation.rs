@@ -39,12 +39,12 @@ impl Consensus {
             Self::Zoned(_) => "zones with over 2/3 of the voting power have signed".to_owned(),
             Self::Raft(_) => "over 1/2 of the voting power has stored the block".to_owned(),
             Self::Pow { confirmations, .. } => {
-                format!("{confirmations} mined blocks follow; probable, not certain")
+                format!("{confirmations} mined blocks follow; probabilistic finality")
             }
             Self::Pos { .. } | Self::PowPos { .. } => ATTESTED.to_owned(),
             Self::PosPowFallback { confirmations, .. } => {
                 format!(
-                    "over 2/3 of the stake has attested, or {confirmations} mined blocks follow"
+                    "over 2/3 has attested in two epochs, or {confirmations} mined blocks follow"
                 )
             }
         }
@@ -65,13 +65,13 @@ impl Genesis {
     /// Explains the consensus.
     pub fn explain_consensus(&self) -> Explanation {
         let consensus = self.consensus();
-        let (count, spare) = (self.validators().len(), self.tolerated_count());
+        let (count, tolerated) = (self.validators().len(), self.tolerated_count());
         let (noun, share) = match consensus {
             Consensus::Zoned(_) => ("zones", "1/3"),
             Consensus::Raft(_) => ("validators", "1/2"),
             _ => ("validators", "1/3"),
         };
-        let any = format!("any {spare} of these {count} {noun}");
+        let any = format!("any {tolerated} of these {count} {noun}");
         let mut explanation = Explanation {
             finality: consensus.finality_text(),
             latency: "three message delays".to_owned(),
@@ -154,11 +154,10 @@ fn explain_kind(consensus: &Consensus, count: usize, text: &mut Explanation) {
             let hashes = mining.difficulty_min.get() * u128::from(confirmations.get());
             text.latency = format!("about {}", format_period(consensus.finality_delay()));
             text.safety =
-                format!("no attacker outruns all other miners over {confirmations} blocks");
+                format!("no attacker or partition builds a fork of over {confirmations} blocks");
             "any miner runs".clone_into(&mut text.liveness);
-            text.partition = format!(
-                "all sides continue; if two mine over {confirmations} blocks, they stay split"
-            );
+            text.partition =
+                format!("permanent once two sides have each mined over {confirmations} blocks");
             text.forgery = format!(
                 "about {hashes} hashes, and no key: a verifier cannot know the true difficulty"
             );
@@ -166,8 +165,14 @@ fn explain_kind(consensus: &Consensus, count: usize, text: &mut Explanation) {
         }
         Consensus::Pos { recovery_delay, .. } | Consensus::PowPos { recovery_delay, .. } => {
             let delay = format_period(*recovery_delay);
-            text.safety += &format!("; after a standstill of {delay}, a majority decides");
-            text.liveness += &format!("; after a standstill of {delay}, less than 1/2");
+            text.safety = format!(
+                "{}; after a stall of {delay}, over 1/2 can finalize, which weakens safety",
+                text.safety
+            );
+            text.liveness = format!(
+                "{}; after a stall of {delay}, it recovers if less than 1/2 is down",
+                text.liveness
+            );
             if consensus.mining().is_some() {
                 text.liveness.push_str("; and any miner runs");
                 text.cost = format!("{mining_cost}; {}", text.cost);
@@ -175,10 +180,16 @@ fn explain_kind(consensus: &Consensus, count: usize, text: &mut Explanation) {
         }
         Consensus::PosPowFallback { fallback_delay, .. } => {
             let delay = format_period(*fallback_delay);
-            text.safety += &format!("; after a standstill of {delay}, as under proof of work");
-            text.liveness += &format!("; after a standstill of {delay}, any miner is enough");
+            text.safety = format!(
+                "{}; after a stall of {delay}, as under proof of work",
+                text.safety
+            );
+            text.liveness = format!(
+                "{}; after a stall of {delay}, any miner is enough",
+                text.liveness
+            );
             text.partition = format!(
-                "a side without a quorum but with a miner splits off for ever after {delay}"
+                "a side without a quorum starts mining after {delay}, and can fork permanently"
             );
             text.forgery
                 .push_str("; blocks that only miners have finalized have no proofs");

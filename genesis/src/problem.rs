@@ -181,7 +181,7 @@ pub enum Problem {
     },
     /// A delay is too short for the epochs.
     #[error(
-        "shorter than eight epochs, so it may pass while the validators work; write {min} or more"
+        "shorter than eight epochs, so it could expire during normal operation; write {min} or more"
     )]
     DelayWithinEpochs {
         /// Length of eight epochs.

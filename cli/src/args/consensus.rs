@@ -6,7 +6,7 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConsensusCommand {
-    /// Say which faults a network tolerates, what "final" means, and what that costs
+    /// Explain a network's fault tolerance, finality and cost
     #[command(after_help = "\
 Describes the consensus and the validators of genesis. Governance may have
 changed both since: `pyralog status` shows the consensus in force.

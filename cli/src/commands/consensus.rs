@@ -42,7 +42,7 @@ fn wrap(name: &'static str, text: &str) -> Vec<Row> {
     for word in text.split(' ') {
         match rows.last_mut() {
             Some((_, line)) if line.len() + 1 + word.len() <= VALUE_WIDTH_MAX => {
-                line.extend([" ", word])
+                line.extend([" ", word]);
             }
             Some(_) => rows.push(("", word.to_owned())),
             None => rows.push((name, word.to_owned())),

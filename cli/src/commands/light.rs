@@ -69,7 +69,7 @@ impl WorkView {
             (
                 "work",
                 format!(
-                    "about {} hashes; anyone can forge the proof with as many",
+                    "about {} hashes; compare with the network's difficulty",
                     self.work
                 ),
             ),

@@ -66,7 +66,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Keys(verb) => return run_keys(verb, &context.keyring()?, console),
         Command::Genesis(verb) => run_genesis(verb, context)?,
         Command::Consensus(ConsensusCommand::Explain { genesis }) => {
-            consensus::explain(genesis, console)?
+            consensus::explain(genesis, console)?;
         }
         Command::Tx(verb) => transactions::run(verb, context)?,
         Command::Query(verb) => queries::run(verb, context)?,

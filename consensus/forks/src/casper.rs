@@ -29,7 +29,7 @@ const PENDING_COUNT_MAX: usize = 4;
 pub(crate) struct Casper {
     /// Attestations of each validator, in order of arrival. No two conflict.
     history: BTreeMap<Address, VecDeque<Attestation>>,
-    /// Validators with conflicting attestations. They have no say in the fork choice.
+    /// Validators with conflicting attestations. The fork choice ignores them.
     equivocators: BTreeSet<Address>,
     /// The latest links with a majority, by the epoch of their targets.
     pending: BTreeMap<Epoch, QuorumLink>,
@@ -92,12 +92,12 @@ impl Casper {
             return Ok(Received::Ignored);
         }
         let bytes = link.sign_bytes(settings.genesis);
-        let verified = verifier.verify(&[SignatureClaim {
+        let result = verifier.verify(&[SignatureClaim {
             key,
             bytes,
             signature,
         }]);
-        verified.map_err(|_| Violation::Attestation(validator))?;
+        result.map_err(|_| Violation::Attestation(validator))?;
         if let Some(other) = conflicting {
             self.equivocators.insert(validator);
             let evidence = Evidence::conflicting_attestations(other, *attestation);

@@ -269,7 +269,14 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         // verify the links of later eras, so it counts their blocks, which a single validator can inflate.
         let rank = |branch: &&Branch| {
             let weight = branch.weight();
-            (if self.is_synced { 0 } else { weight.slots }, weight.work)
+            (
+                if self.is_synced {
+                    0
+                } else {
+                    weight.proposed_count
+                },
+                weight.work,
+            )
         };
         // Of equal branches, the last one wins.
         let best = self.peers.branches().chain([&own]).max_by_key(rank)?;
@@ -277,7 +284,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             target.height > self.tree.last_final().height && !best.contains(target.block)
         });
         best.confirmed_block(confirmations)
-            .filter(|_| !is_contested && self.has_heard_peers(now))
+            .filter(|_| !is_contested && self.is_header_sync_done(now))
     }
 
     /// Reports whether a block above the last final one has been executed, and is valid.
@@ -293,7 +300,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
     }
 
     /// Reports whether the peers had time to show their chains since the engine started.
-    fn has_heard_peers(&self, now: Now) -> bool {
+    fn is_header_sync_done(&self, now: Now) -> bool {
         let has_passed = |timeout| self.started_at.after(timeout) <= now.tick;
         has_passed(HEADERS_TIMEOUT)
             || (has_passed(CONNECT_TIMEOUT) && !self.peers.is_downloading_headers())
@@ -365,7 +372,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
                     )? {
                         Received::Ignored => continue,
                         Received::New => {}
-                        Received::Conflicting(evidence) => effects.push(Effect::Report(*evidence)),
+                        Received::Conflicting(evidence) => effects.push(Effect::Report(evidence)),
                     }
                     let relay = self
                         .relay
@@ -659,7 +666,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         let is_allowed = self.can_extend_head()
             && time.get() - now.time.get() <= self.settings.drift_max.get()
             && (self.mining.is_some()
-                || self.has_heard_peers(now)
+                || self.is_header_sync_done(now)
                 || self.confirmations().is_none());
         if let Some(seal) = self
             .settings

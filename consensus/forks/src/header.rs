@@ -17,7 +17,7 @@ pub(crate) struct Weight {
     /// Expected number of hashes.
     pub(crate) work: u128,
     /// Number of blocks that validators have proposed.
-    pub(crate) slots: u64,
+    pub(crate) proposed_count: u64,
 }
 
 /// The data of a block that its children are checked against.
@@ -91,7 +91,7 @@ impl Summary {
             weight.work = weight.work.saturating_add(seal.target.difficulty().get());
             Some(seal)
         } else {
-            weight.slots += 1;
+            weight.proposed_count += 1;
             None
         };
         Self {

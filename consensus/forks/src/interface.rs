@@ -110,7 +110,7 @@ pub enum Effect<P> {
     /// Sync the log, sign this link unless the slashing protection refuses, and return [`Input::Attested`].
     Attest(Link),
     /// Report evidence that a validator broke the rules.
-    Report(Evidence),
+    Report(Box<Evidence>),
     /// Lower the reputation of a peer.
     Penalize(P, Violation),
 }

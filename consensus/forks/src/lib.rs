@@ -32,9 +32,8 @@
 //! - memory is bounded for each peer and each validator.
 //!
 //! Failure model: peers are Byzantine, and clocks differ by less than half a slot. Finality by attestations
-//! is safe while less than a third of the stake is Byzantine, whatever the network does. Finality by
-//! confirmations is safe while no two sides of a fork grow that long. A majority of the stake can finalize
-//! once the chain has stood still for the recovery delay.
+//! is safe while less than a third of the stake is Byzantine, and no partition outlasts the recovery or
+//! fallback delay. Finality by confirmations is safe while no two sides of a fork grow that long.
 
 mod casper;
 mod engine;

@@ -35,7 +35,7 @@ pub enum Message {
     Headers(Headers),
     /// Requests a block that is not final.
     GetBlock(BlockId),
-    /// Attestations that the sender has not sent before.
+    /// Relays new attestations, or repeats the sender's own.
     Attestations(List<Attestation, VALIDATOR_COUNT_MAX>),
 }
 

@@ -27,7 +27,7 @@ const LOOKAHEAD_COUNT_MAX: usize = 64 * HEADER_COUNT_MAX;
 const REQUEST_TIMEOUT: DurationMs = DurationMs::new(1_000);
 /// Time after which a block is also requested from another peer. Too low: blocks arrive twice. Too high: a
 /// peer that announces blocks and withholds them delays the node.
-const PARALLEL_DELAY: DurationMs = DurationMs::new(100);
+const HEDGE_DELAY: DurationMs = DurationMs::new(100);
 /// Minimum time between two downloads of a peer's branch from its start. Too low: a peer keeps the node
 /// busy with the same headers. Too high: a reorganization arrives late.
 const RESTART_INTERVAL: DurationMs = DurationMs::new(50);
@@ -192,16 +192,14 @@ impl<P: Copy + Ord> Peers<P> {
             peer.branch = None;
         } else if tip.is_none_or(|tip| tip.id != head.id()) {
             if tip.is_none_or(|tip| tip.id != head.parent) {
-                match Branch::to(context.tree, &head.parent) {
-                    Some(branch) => peer.branch = Some(branch),
-                    None => {
-                        // The branch is continued, unless it cannot lead to this head.
-                        peer.branch
-                            .take_if(|branch| head.height <= branch.tip.next_height());
-                        peer.wanted_height = Some(head.height);
-                        return Ok(());
-                    }
-                }
+                let Some(branch) = Branch::to(context.tree, &head.parent) else {
+                    // The branch is continued, unless it cannot lead to this head.
+                    peer.branch
+                        .take_if(|branch| head.height <= branch.tip.next_height());
+                    peer.wanted_height = Some(head.height);
+                    return Ok(());
+                };
+                peer.branch = Some(branch);
             }
             if let Some(branch) = &mut peer.branch {
                 branch.extend(head, context)?;
@@ -298,7 +296,7 @@ impl<P: Copy + Ord> Peers<P> {
         effects: &mut Vec<Effect<P>>,
     ) {
         let requests = self.peers.values().filter_map(|peer| peer.block_request);
-        let recent = requests.filter(|(_, at)| now < at.after(PARALLEL_DELAY));
+        let recent = requests.filter(|(_, at)| now < at.after(HEDGE_DELAY));
         let mut recent: BTreeSet<BlockId> = recent.map(|(block, _)| block).collect();
         for (id, peer) in &mut self.peers {
             let blocks = peer.branch.iter().flat_map(|branch| &branch.blocks);
@@ -370,7 +368,7 @@ impl<P: Copy + Ord> Peers<P> {
     /// Returns the next time after `now` at which a request may be due.
     pub(crate) fn next_wake(&self, now: Tick) -> Option<Tick> {
         let times = self.peers.values().flat_map(|peer| {
-            let parallel = peer.block_request.map(|(_, at)| at.after(PARALLEL_DELAY));
+            let parallel = peer.block_request.map(|(_, at)| at.after(HEDGE_DELAY));
             parallel
                 .into_iter()
                 .chain(peer.wanted_height.map(|_| peer.restart_at))

@@ -40,7 +40,8 @@
 //! - There are no heartbeats. The leader must propose a block in time, and the timeout
 //!   doubles with the terms, so that slow blocks are committed too.
 //! - A refused request for votes does not change the term of the voter, and a validator
-//!   leaves a term only after a majority has reached it. Like pre-vote, this keeps a
+//!   without a leader starts another election only after a majority has reached its term.
+//!   Like pre-vote, this keeps a
 //!   partitioned validator from running ahead and disrupting the others.
 
 mod height_state;

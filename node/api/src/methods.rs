@@ -77,7 +77,11 @@ pub trait Pyralog {
 
     /// Submits a nonce; returns whether it solves a recent job.
     #[method(name = "submitNonce")]
-    async fn submit_nonce(&self, seed: Hash, nonce: WorkNonce) -> Result<bool, ErrorObjectOwned>;
+    async fn submit_nonce(
+        &self,
+        seal_hash: Hash,
+        nonce: WorkNonce,
+    ) -> Result<bool, ErrorObjectOwned>;
 
     /// Returns the status of the node.
     #[method(name = "status")]

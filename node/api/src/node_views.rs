@@ -80,7 +80,7 @@ pub struct ReceiptView {
 pub struct ConfirmationsView {
     /// Height of the block.
     pub height: Height,
-    /// Number of blocks on top of it.
+    /// Number of blocks on top of it: 0 in the head block, where Bitcoin Core reports 1.
     pub confirmations: BlockCount,
     /// Set if the block is final. Otherwise a reorganization may remove it.
     pub is_final: bool,
@@ -92,7 +92,7 @@ pub struct MiningJobView {
     /// Height of the block.
     pub height: Height,
     /// Hash of its header with a zero nonce.
-    pub seed: Hash,
+    pub seal_hash: Hash,
     /// Highest valid work hash, as a big-endian number.
     pub target: Hash,
     /// Expected number of hashes.

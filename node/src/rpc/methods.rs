@@ -100,18 +100,18 @@ impl PyralogServer for RpcHandler {
         let job = self.0.miner.as_ref().and_then(|miner| miner.job());
         Ok(job.map(|(height, job)| MiningJobView {
             height,
-            seed: job.seed,
+            seal_hash: job.seed,
             target: Hash::new(job.target.to_bytes()),
             difficulty: job.target.difficulty(),
         }))
     }
 
-    async fn submit_nonce(&self, seed: Hash, nonce: WorkNonce) -> RpcResult<bool> {
+    async fn submit_nonce(&self, seal_hash: Hash, nonce: WorkNonce) -> RpcResult<bool> {
         Ok(self
             .0
             .miner
             .as_ref()
-            .is_some_and(|miner| miner.submit(seed, nonce)))
+            .is_some_and(|miner| miner.submit(seal_hash, nonce)))
     }
 
     async fn node_status(&self) -> RpcResult<NodeStatus> {

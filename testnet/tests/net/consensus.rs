@@ -50,9 +50,9 @@ async fn mine_block(node: &Node) {
             .await
             .unwrap()
             .filter(|job| job.height > head)?;
-        let nonce = (0u64..).find(|nonce| {
+        let nonce = (0..u64::MAX).find(|nonce| {
             let input = [
-                job.seed.as_bytes().as_slice(),
+                job.seal_hash.as_bytes().as_slice(),
                 &nonce.to_le_bytes(),
                 &[0; 24],
             ]
@@ -60,7 +60,7 @@ async fn mine_block(node: &Node) {
             blake3::derive_key("pyralog 2026-12-26 block work v1", &input) <= *job.target.as_bytes()
         })?;
         client
-            .submit_nonce(job.seed, WorkNonce::new(nonce))
+            .submit_nonce(job.seal_hash, WorkNonce::new(nonce))
             .await
             .unwrap()
             .then_some(())

@@ -464,10 +464,10 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.schedule_after(who, LEDGER_SPAN, Event::Checked { block, is_valid });
             }
             Command::BuildUnsealed { draft, evidence } => {
-                self.build_unsealed(who, &draft, evidence)?
+                self.build_unsealed(who, &draft, evidence)?;
             }
             Command::CheckBranch { ancestors, body } => {
-                self.check_branch(who, &ancestors, &body)?
+                self.check_branch(who, &ancestors, &body)?;
             }
             Command::Mine(block) => running.mining = block,
             Command::PublishBranch(_) => {}

@@ -77,7 +77,7 @@ fn sweep<E: Engine>(
     total
 }
 
-fn check_coverage(total: Outcome) {
+fn check_coverage(total: Outcome, silenced_min: usize) {
     println!("{total:?}");
     if seeds().count() > 10 {
         let Outcome {
@@ -89,18 +89,18 @@ fn check_coverage(total: Outcome) {
             silenced,
         } = total;
         assert!(heights > 500 && restarts > 50 && fetched > 50 && served > 50 && lost > 1000);
-        assert!(silenced > 5);
+        assert!(silenced >= silenced_min);
     }
 }
 
 #[test]
 fn pbft_network_never_forks() {
-    check_coverage(sweep(|_| {}, ConsensusKind::Pbft, pbft));
+    check_coverage(sweep(|_| {}, ConsensusKind::Pbft, pbft), 6);
 }
 
 #[test]
 fn tendermint_network_never_forks() {
-    check_coverage(sweep(|_| {}, ConsensusKind::Tendermint, tendermint));
+    check_coverage(sweep(|_| {}, ConsensusKind::Tendermint, tendermint), 6);
 }
 
 #[test]
@@ -110,19 +110,20 @@ fn raft_network_never_forks() {
         empty_block_interval: DurationMs::new(300),
     });
     let raft = |own| AnyEngine::of(&consensus, own);
-    check_coverage(sweep(
-        |options| options.validators = 3,
-        ConsensusKind::Raft,
-        raft,
-    ));
+    // A follower signs only once at a height, so it is rarely caught without its log.
+    check_coverage(
+        sweep(|options| options.validators = 3, ConsensusKind::Raft, raft),
+        1,
+    );
 }
 
 /// The chain forks, but no two nodes finalize different blocks.
 fn sweep_forks(kind: ConsensusKind) {
     let total = sweep(|options| options.transfers = 20, kind, |_| AnyEngine::Idle);
     println!("{total:?}");
+    // Under `pow`, few nodes fall behind by all confirmations and need block sync.
     assert!(
-        seeds().count() <= 10 || (total.restarts > 50 && total.served > 10 && total.lost > 1000)
+        seeds().count() <= 10 || (total.restarts > 50 && total.served > 0 && total.lost > 1000)
     );
 }
 

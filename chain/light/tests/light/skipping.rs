@@ -1,11 +1,15 @@
 //! Skipping and bisection on honest chains, and the bytes that they need.
 
-use pyralog_light::{Checkpoint, LightError, Options, TrustLevel, TrustedState, VerifyError};
-use pyralog_primitives::codec::Canonical;
+use pyralog_light::{
+    Checkpoint, LightError, Options, TrustLevel, TrustedState, VerifyError, verify_step,
+};
+use pyralog_primitives::attestation::{EpochCheckpoint, Link, QuorumLink};
+use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{BlockId, Height};
+use pyralog_primitives::{BlockId, Epoch, Era, Height};
 
-use crate::fixtures::{Chain, GENESIS, Node, member, options, set, time_of};
+use crate::fixtures::{Chain, GENESIS, Node, key, member, options, set, time_of};
 
 /// Each epoch replaces one of 100 validators, and changes the power of all.
 fn changing_set(epoch: u64) -> ValidatorSet {
@@ -120,4 +124,45 @@ fn checkpoint_needs_its_own_block_and_validators() {
     let mut forged = chain.block(5);
     forged.next_validators = set(50..54);
     assert!(matches!(start(forged), Err(VerifyError::Malformed(_))));
+}
+
+#[test]
+fn attestations_count_only_under_proof_of_stake() {
+    let chain = Chain::new(10, 100, |_| set(0..4));
+    let mut block = chain.block(5);
+    let (height, value) = (block.header.height, block.header.id());
+    let checkpoint = |epoch| EpochCheckpoint {
+        epoch: Epoch::new(epoch),
+        height,
+        block: value,
+    };
+    let link = Link {
+        era: Era::new(0),
+        source: checkpoint(1),
+        target: checkpoint(2),
+    };
+    let quorum = Box::new(QuorumLink::assemble(link, &block.validators, |address| {
+        let signer = (0..4)
+            .map(key)
+            .find(|key| key.public_key().address() == *address)?;
+        Some(signer.sign(&link.sign_bytes(GENESIS)))
+    }));
+    block.certificate = Certificate::Attested {
+        height,
+        value,
+        descendants: List::default(),
+        quorum,
+    };
+    let verify = |accepts_attestations| {
+        let options = Options {
+            accepts_attestations,
+            ..options(100)
+        };
+        verify_step(&chain.state(1), &block, &options, time_of(10))
+    };
+    assert_eq!(
+        verify(false),
+        Err(VerifyError::UnexpectedAttestations { height })
+    );
+    assert_eq!(verify(true), Ok(()));
 }

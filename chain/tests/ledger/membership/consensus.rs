@@ -113,7 +113,7 @@ fn run_block(network: &mut Network, seal: Seal, has_certificate: bool) {
 }
 
 fn assert_invalid(result: Result<Header, CheckError<Infallible>>, reason: InvalidBlock) {
-    assert_eq!(result, Err(CheckError::Invalid(reason)));
+    assert_eq!(result.unwrap_err(), CheckError::Invalid(reason));
 }
 
 #[test]
@@ -282,8 +282,9 @@ fn governance_changes_the_consensus_at_its_height() {
         Some(ActionError::ConsensusChangeTooSoon)
     );
     assert_eq!(refusal(&mut network, change("pos", 200)), None);
-    ALL.into_iter()
-        .for_each(|operator| network.submit(operator, vote(1, VoteOption::Yes)));
+    for operator in ALL {
+        network.submit(operator, vote(1, VoteOption::Yes));
+    }
     network.run_to(20);
     assert_eq!(
         refusal(&mut network, change("pbft", 300)),

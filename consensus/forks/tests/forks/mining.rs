@@ -8,7 +8,7 @@ use pyralog_forks::{
     Effect, ForkEngine, HEADER_COUNT_MAX, HeaderError, Input, LastFinal, Message, Violation,
 };
 use pyralog_genesis::{Consensus, ConsensusKind};
-use pyralog_primitives::block::{Block, Seal};
+use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::finality::FinalityRule;
@@ -20,6 +20,7 @@ use crate::fixtures::{
 };
 
 type Chain = Vec<Arc<Block>>;
+type Sealer<'a> = &'a dyn Fn(Block) -> Arc<Block>;
 
 /// A full node whose peers serve fixed chains.
 struct Node {
@@ -59,7 +60,7 @@ impl Node {
     /// Returns the unsealed child of a chain.
     fn child(&self, chain: &[Arc<Block>], miner: u8, delay: u64) -> Block {
         let parent = chain.last().map(|block| &block.header);
-        let mined = parent.map(|header| {
+        let previous = parent.map(|header| {
             let Seal::Work(seal) = header.seal else {
                 unreachable!()
             };
@@ -71,8 +72,8 @@ impl Node {
         });
         let height = Height::new(parent.map_or(1, |header| header.height.get() + 1));
         let time = TimestampMs::new(parent.map_or(START, |header| header.time).get() + delay);
-        let seal = next_seal(self.consensus.mining().unwrap(), mined, height, time);
-        let parent = parent.map_or(BlockId::ZERO, |header| header.id());
+        let seal = next_seal(self.consensus.mining().unwrap(), previous, height, time);
+        let parent = parent.map_or(BlockId::ZERO, Header::id);
         block(
             (height, parent),
             time,
@@ -211,7 +212,7 @@ fn certificate_shows_the_work_and_nothing_less_passes() {
         .verify(GENESIS, rule, &set)
     };
     let too_few = |result| matches!(result, Err(CertificateError::TooFewConfirmations { .. }));
-    assert!(too_few(with(&|headers| drop(headers.pop()))));
+    assert!(too_few(with(&|headers| _ = headers.pop())));
     assert!(
         too_few(with(&|headers| headers[5].time = START)),
         "the work does not cover the header"
@@ -234,7 +235,7 @@ fn invalid_headers_are_refused_and_their_sender_is_penalized() {
             change(seal);
         }
     };
-    let cases: [(HeaderError, &dyn Fn(Block) -> Arc<Block>); 5] = [
+    let cases: [(HeaderError, Sealer<'_>); 5] = [
         // The step back in time that a time warp needs.
         (HeaderError::TooEarly, &|mut block| {
             block.header.time = TimestampMs::new(block.header.time.get() - 10_000);
@@ -242,7 +243,7 @@ fn invalid_headers_are_refused_and_their_sender_is_penalized() {
         }),
         (HeaderError::WrongTarget, &|mut block| {
             change_seal(&mut block, &|seal| {
-                seal.target = Target::from_difficulty(HashCount::new(1))
+                seal.target = Target::from_difficulty(HashCount::new(1));
             });
             solve(block)
         }),

@@ -433,7 +433,7 @@ impl Network {
                     );
                 }
             }
-            Effect::Report(evidence) => self.evidence.push(evidence),
+            Effect::Report(evidence) => self.evidence.push(*evidence),
             Effect::Penalize(peer, violation) => {
                 panic!("process {index} has penalized {peer}: {violation}")
             }

@@ -99,7 +99,7 @@ impl Chain {
 
     /// Mines with a rate in hashes per interval until the difficulty is within 25 % of it. Returns the blocks.
     fn blocks_until_absorbed(&mut self, rate: f64) -> u64 {
-        (1..)
+        (1..100 * PERIOD)
             .find(|_| (0.8..1.25).contains(&(self.mine(rate) / rate)))
             .unwrap()
     }

@@ -87,7 +87,10 @@ pub(crate) fn check_durable(disks: &[MemoryDisk; 3], genesis: GenesisHash, messa
             value,
             ..
         } => value,
-        Statement::Proposal { .. } | Statement::Vote { .. } | Statement::ViewChange { .. } => None,
+        Statement::Proposal { .. }
+        | Statement::Vote { .. }
+        | Statement::ViewChange { .. }
+        | Statement::LeaderVote { .. } => None,
     };
     if let Some(value) = value {
         let is_held = entries.contains(&Entry::Block(value));

@@ -93,9 +93,9 @@ fn sweep(kind: ConsensusKind, seeds: Range<u64>) {
         reorganizations += network.reorganization_count;
         accusations += usize::from(!network.evidence.is_empty());
     }
-    let count = seeds.count();
+    let count = seeds.clone().count();
     println!(
-        "{kind}: {count} seeds, {reorganizations} reorganizations, {accusations} runs with evidence"
+        "{kind}: seeds {seeds:?}, {reorganizations} reorganizations, {accusations} runs with evidence"
     );
     assert!(reorganizations > count && (accusations > count / 50 || !kind.has_attestations()));
 }
@@ -123,10 +123,12 @@ fn pos_pow_fallback_is_safe_and_live() {
 #[test]
 #[ignore = "takes long; `make sim` runs it"]
 fn every_kind_is_safe_and_live_in_many_seeds() {
-    for kind in ConsensusKind::ALL
-        .into_iter()
-        .filter(|kind| kind.has_forks())
-    {
-        sweep(kind, 0..20_000);
+    for first in (0..20_000).step_by(1_000) {
+        for kind in ConsensusKind::ALL
+            .into_iter()
+            .filter(|kind| kind.has_forks())
+        {
+            sweep(kind, first..first + 1_000);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Three sites write through partitions and crashes, and converge. One of them is a Raft cluster.
+//! Three sites write through partitions and crashes, and converge. The first is a Raft cluster.
 //!
 //! `PYRALOG_SECONDS` sets the duration of the writes. `make gossip` runs the test for an hour.
 
@@ -129,7 +129,7 @@ impl Network {
     fn inject_faults(&mut self, end: Instant, rng: &mut ChaCha8Rng) -> [u32; 3] {
         let mut counts = [0; 3];
         while Instant::now() < end {
-            // One site, or all three.
+            // Isolate a site, or all three.
             let isolated = below(rng, 4);
             for (server, site) in SITES.into_iter().enumerate() {
                 if isolated == 3 || site as u64 == isolated {

@@ -1,6 +1,6 @@
 //! Runs the protocol against real databases: connections, timers and retries.
 //!
-//! One loop captures local changes, and one for each peer pulls and repairs. They share the connection
+//! A loop captures local changes, and a loop for each peer pulls and repairs. They share the connection
 //! that writes, so a peer that hangs delays only its own loop.
 
 use std::convert::Infallible;

@@ -44,7 +44,7 @@ pub enum GossipError {
     /// A local transaction got in the way. Another attempt may succeed.
     #[error("local transactions lock or change the same rows; end those that stay open")]
     Conflict,
-    /// One of the sites is reading the rows that its tables had before.
+    /// This site or the peer is reading the rows that its tables had before.
     #[error(
         "one of the sites is importing its tables; wait until `pyralog gossip run` has done so"
     )]

@@ -39,14 +39,14 @@ impl Delta {
         self.rows.len()
     }
 
-    /// Reads rows of a peer, which must have the definitions of the local site.
+    /// Reads rows of a peer that has just passed [`Site::check_peer`].
     pub(super) async fn fetch(
         local: &Site,
         peer: &mut impl Replica,
         ids: &[RowId],
     ) -> Result<Self, GossipError> {
         let rows = peer.rows(ids).await?;
-        // The peer may have got a column since the last check.
+        // The rows fit the definitions only if the peer had these both before and after.
         local.check_peer(&peer.site().await?)?;
         Ok(Self {
             definitions: local.definitions,

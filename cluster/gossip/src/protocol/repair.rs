@@ -60,7 +60,9 @@ impl Repair {
     ) -> Result<Option<Delta>, GossipError> {
         if self.ids.len() >= limit || self.nodes.is_empty() {
             let rest = self.ids.len().saturating_sub(limit);
-            let delta = Delta::fetch(&local.site().await?, peer, &self.ids[rest..]).await?;
+            let site = local.site().await?;
+            site.check_peer(&peer.site().await?)?;
+            let delta = Delta::fetch(&site, peer, &self.ids[rest..]).await?;
             self.unfetched = rest;
             return Ok(Some(delta));
         }

@@ -1,8 +1,9 @@
 //! Seeded simulation of sites, their clients and their agents.
 //!
 //! A run has two phases. In the first, clients write while calls fail, agents crash, the network is
-//! partitioned, deltas are lost, duplicated and reordered, clocks jump, and columns change. In the second, all faults end,
-//! and the sites must converge within a bounded number of rounds, each pulling from its neighbours only.
+//! partitioned, deltas are lost, duplicated and reordered, clocks jump, and columns change. In the second,
+//! all faults end, and the sites must converge within a bounded number of rounds, each pulling from its
+//! neighbours only.
 //!
 //! Each fourth seed also restores sites from backups. These lose writes, so only convergence is checked.
 //! The other seeds must converge without Merkle anti-entropy.
@@ -337,10 +338,15 @@ fn run(seed: u64) -> u64 {
     let world = shared.borrow();
     for database in &world.databases {
         assert_eq!(database.table, world.databases[0].table, "tables differ");
-        assert_eq!(database.rows, world.databases[0].rows, "states differ");
+        assert!(database.rows == world.databases[0].rows, "states differ");
     }
     world.oracle.check_outcome(&world.databases[0].table);
     merged
+}
+
+#[test]
+fn repair_fetches_no_rows_from_before_a_migration() {
+    run(4_956);
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(crate) struct Casper {
     history: BTreeMap<Address, VecDeque<Attestation>>,
     /// Validators with conflicting attestations. The fork choice ignores them.
     equivocators: BTreeSet<Address>,
-    /// The latest links with a majority, by the epoch of their targets.
+    /// Links with a majority that are not applied yet, by the epoch of their targets.
     pending: BTreeMap<Epoch, QuorumLink>,
     justified: Option<QuorumLink>,
     /// Link that finalizes a block of the tree.
@@ -134,7 +134,7 @@ impl Casper {
             if self.is_new(settings, &quorum)
                 && has_quorum(settings, &quorum, FinalityRule::Majority)
             {
-                self.add_pending(quorum);
+                self.add_pending(settings, quorum);
             }
         }
     }
@@ -162,7 +162,7 @@ impl Casper {
         verifier
             .verify(&claims)
             .map_err(|error| Violation::Link(error.into()))?;
-        self.add_pending(quorum.clone());
+        self.add_pending(settings, quorum.clone());
         Ok(())
     }
 
@@ -170,13 +170,10 @@ impl Casper {
     fn is_new(&self, settings: &Settings, quorum: &QuorumLink) -> bool {
         let power = |quorum: &QuorumLink| quorum.signers.power(&settings.validators);
         let epoch = quorum.link.target.epoch;
-        let oldest = self
-            .pending
-            .keys()
-            .next()
-            .filter(|_| self.pending.len() == PENDING_COUNT_MAX);
+        let has_room = self.pending.len() < PENDING_COUNT_MAX
+            || self.lowest_priority(settings) <= Some(priority(settings, quorum));
         epoch > self.source().epoch
-            && oldest.is_none_or(|oldest| *oldest <= epoch)
+            && has_room
             && self
                 .pending
                 .get(&epoch)
@@ -184,11 +181,18 @@ impl Casper {
     }
 
     /// Adds a link whose signatures are valid.
-    pub(crate) fn add_pending(&mut self, quorum: QuorumLink) {
+    pub(crate) fn add_pending(&mut self, settings: &Settings, quorum: QuorumLink) {
         self.pending.insert(quorum.link.target.epoch, quorum);
-        if self.pending.len() > PENDING_COUNT_MAX {
-            self.pending.pop_first();
+        if self.pending.len() > PENDING_COUNT_MAX
+            && let Some((_, epoch)) = self.lowest_priority(settings)
+        {
+            self.pending.remove(&epoch);
         }
+    }
+
+    fn lowest_priority(&self, settings: &Settings) -> Option<(bool, Epoch)> {
+        let links = self.pending.values();
+        links.map(|quorum| priority(settings, quorum)).min()
     }
 
     /// Applies the links whose blocks are known. Returns those that justify a later checkpoint.
@@ -272,6 +276,13 @@ impl Casper {
     pub(crate) fn pending_targets(&self) -> impl Iterator<Item = EpochCheckpoint> {
         self.pending.values().map(|quorum| quorum.link.target)
     }
+}
+
+/// Returns the priority of a pending link. Later links with only a majority must not evict one that justifies:
+/// the validators that missed it would attest with an older source forever.
+fn priority(settings: &Settings, quorum: &QuorumLink) -> (bool, Epoch) {
+    let justifies = has_quorum(settings, quorum, FinalityRule::Supermajority);
+    (justifies, quorum.link.target.epoch)
 }
 
 fn has_quorum(settings: &Settings, quorum: &QuorumLink, rule: FinalityRule) -> bool {

@@ -471,7 +471,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         if let Certificate::Attested { quorum, .. } = certificate
             && quorum.link.era == self.settings.era
         {
-            self.casper.add_pending((**quorum).clone());
+            self.casper.add_pending(&self.settings, (**quorum).clone());
         }
     }
 

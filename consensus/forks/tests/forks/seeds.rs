@@ -45,51 +45,57 @@ pub(crate) fn draw_faults(random: &mut Random, count: usize) -> Vec<(Range<u64>,
     (0..random.below(10)).map(|_| fault(random)).collect()
 }
 
+/// Simulates one network, and checks its safety and liveness.
+fn simulate(kind: ConsensusKind, seed: u64) -> Network {
+    let mut random = Random::new(seed);
+    // Every other seed has a malicious validator, with less than a third of the stake.
+    let twin_count = usize::from(seed % 2 == 1);
+    let powers = [
+        3,
+        3 + random.below(3),
+        3 + random.below(3),
+        1 + random.below(3),
+    ];
+    let mut network = Network::new(fast(kind, &[]), &powers, twin_count, seed);
+    let count = powers.len() + twin_count;
+    network.faults = draw_faults(&mut random, count);
+    network.run_until(FAULTS_END);
+    let goal = (0..count)
+        .map(|index| network.chain(index).len())
+        .max()
+        .unwrap()
+        + 3;
+    let has_recovered = (FAULTS_END..FAULTS_END + 60_000).step_by(500).any(|end| {
+        network.run_until(end);
+        (0..count).all(|index| network.chain(index).len() >= goal)
+    });
+    assert!(
+        !network.has_conflict(),
+        "{kind}, seed {seed}: conflicting finality"
+    );
+    assert!(
+        has_recovered,
+        "{kind}, seed {seed}: no progress after the faults"
+    );
+    let twins: BTreeSet<_> = (0..twin_count).map(|index| key(index).address()).collect();
+    assert!(
+        network.slashable().is_subset(&twins),
+        "{kind}, seed {seed}: an honest validator is slashable"
+    );
+    assert!(
+        network
+            .evidence
+            .iter()
+            .all(|evidence| twins.contains(&evidence.accused())),
+        "{kind}, seed {seed}"
+    );
+    network
+}
+
 fn sweep(kind: ConsensusKind, seeds: Range<u64>) {
     let (mut reorganizations, mut accusations) = (0, 0);
     for seed in seeds.clone() {
-        let mut random = Random::new(seed);
-        // Every other seed has a malicious validator, with less than a third of the stake.
-        let twin_count = usize::from(seed % 2 == 1);
-        let powers = [
-            3,
-            3 + random.below(3),
-            3 + random.below(3),
-            1 + random.below(3),
-        ];
-        let mut network = Network::new(fast(kind, &[]), &powers, twin_count, seed);
-        let count = powers.len() + twin_count;
-        network.faults = draw_faults(&mut random, count);
-        network.run_until(FAULTS_END);
-        let goal = (0..count)
-            .map(|index| network.chain(index).len())
-            .max()
-            .unwrap()
-            + 3;
-        let has_recovered = (FAULTS_END..FAULTS_END + 60_000).step_by(500).any(|end| {
-            network.run_until(end);
-            (0..count).all(|index| network.chain(index).len() >= goal)
-        });
-        assert!(
-            !network.has_conflict(),
-            "{kind}, seed {seed}: conflicting finality"
-        );
-        assert!(
-            has_recovered,
-            "{kind}, seed {seed}: no progress after the faults"
-        );
-        let twins: BTreeSet<_> = (0..twin_count).map(|index| key(index).address()).collect();
-        assert!(
-            network.slashable().is_subset(&twins),
-            "{kind}, seed {seed}: an honest validator is slashable"
-        );
-        assert!(
-            network
-                .evidence
-                .iter()
-                .all(|evidence| twins.contains(&evidence.accused())),
-            "{kind}, seed {seed}"
-        );
+        let network = simulate(kind, seed);
         reorganizations += network.reorganization_count;
         accusations += usize::from(!network.evidence.is_empty());
     }
@@ -118,6 +124,11 @@ fn pow_pos_is_safe_and_live() {
 #[test]
 fn pos_pow_fallback_is_safe_and_live() {
     sweep(ConsensusKind::PosPowFallback, 0..300);
+}
+
+#[test]
+fn validators_that_missed_a_justification_learn_it_while_a_majority_attests_from_it() {
+    simulate(ConsensusKind::PowPos, 2609);
 }
 
 #[test]

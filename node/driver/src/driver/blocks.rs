@@ -14,6 +14,7 @@ use std::sync::Arc;
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Engine, FreshProposal, Input, Verdict};
 use pyralog_disk::Disk;
+use pyralog_genesis::ConsensusKind;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::List;
@@ -110,11 +111,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         };
         let validity = candidate.validity;
-        if let Some(fresh) = fresh {
-            if !self.is_acceptable(&body.block, fresh) {
-                self.complete_check(block, Verdict::InvalidProposal);
-                return;
-            }
+        if fresh.is_some_and(|fresh| !self.is_acceptable(&body.block, fresh)) {
+            self.complete_check(block, Verdict::InvalidProposal);
+            return;
+        }
+        // A Raft leader repeats a block that only it may have accepted, so no quorum vouches for the time.
+        if fresh.is_some() || self.current.consensus.kind() == ConsensusKind::Raft {
             let early = self.time_ahead(&body.block);
             if early.get() > 0 {
                 let until = self.deadline_after(early);

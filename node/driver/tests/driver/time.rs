@@ -3,13 +3,16 @@
 
 use std::sync::Arc;
 
-use pyralog_driver::{BlockMessage, CompactBlock};
+use pyralog_consensus::{Message, Proposal};
+use pyralog_driver::{AnyEngine, BlockMessage, CompactBlock};
+use pyralog_genesis::ConsensusKind;
 use pyralog_pbft::Pbft;
 use pyralog_primitives::block::Block;
-use pyralog_primitives::vote::VoteKind;
+use pyralog_primitives::vote::{SignedProposal, VoteKind};
+use pyralog_primitives::{Round, SignBytes};
 use pyralog_sync::SyncMessage;
 
-use crate::setup::{GENESIS_TIME, height, tendermint};
+use crate::setup::{GENESIS_TIME, address, genesis, height, key, tendermint};
 use crate::subject::Subject;
 
 /// Initial clock of a node, in milliseconds after genesis.
@@ -67,6 +70,40 @@ fn block_from_the_future_is_voted_for_once_a_quorum_has_prevoted_for_it() {
     }
     assert_eq!(subject.voted_blocks(VoteKind::Prevote), [block.id()]);
     assert_eq!(subject.voted_blocks(VoteKind::Precommit), [block.id()]);
+}
+
+#[test]
+fn raft_follower_holds_back_a_repeated_block_from_the_future() {
+    let genesis = genesis(ConsensusKind::Raft, 4);
+    let engine = |own| AnyEngine::of(genesis.consensus(), Some(own));
+    let mut subject = Subject::with_genesis(&genesis, engine);
+    subject.connect_peers();
+    let (leader, time) = (subject.primary, INITIAL_CLOCK_MS + DRIFT_MAX_MS + 200);
+    let block = subject
+        .builder
+        .build_block(leader, time, Vec::new(), Vec::new());
+    let (round, value, valid_round) = (Round::new(1), block.id(), Some(Round::FIRST));
+    let bytes = SignBytes::proposal(genesis.hash(), height(1), round, value, valid_round);
+    let signed_proposal = SignedProposal {
+        height: height(1),
+        round,
+        value,
+        valid_round,
+        validator: address(leader),
+        signature: key(leader).sign(&bytes),
+    };
+    let proposal = Proposal {
+        signed_proposal,
+        justification: None,
+    };
+    subject.receive(
+        leader,
+        BlockMessage::Compact(Box::new(CompactBlock::from_block(&block))),
+    );
+    subject.receive(leader, Message::Proposal(proposal));
+    assert_eq!(subject.statements(), []);
+    subject.advance_time(200);
+    assert_eq!(subject.voted_blocks(VoteKind::Precommit), [value]);
 }
 
 /// The driver reads the wall clock again when the timer of the block fires.

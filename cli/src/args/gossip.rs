@@ -33,7 +33,7 @@ clients write. Reads all replicated rows of each database.
 
 Examples:
   pyralog gossip status --peer postgresql://gossip@127.0.0.1:25433/pyralog")]
-    Status(ShowGossip),
+    Status(GossipStatusOptions),
 }
 
 #[derive(Debug, Args)]
@@ -44,14 +44,14 @@ pub(crate) struct LocalSite {
     /// File with the password for this database in its first line
     #[arg(long, value_name = "FILE")]
     pub(crate) password_file: Option<PathBuf>,
-    /// Certificates of the databases or of their authority, as PEM; needed for other machines
+    /// Certificates of the databases or of their CA, as PEM; needed for other machines
     #[arg(long, value_name = "FILE")]
     pub(crate) trusted_certs: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PeerSites {
-    /// Database of another site; repeat it for more
+    /// Database of another site; can be repeated
     #[arg(long = "peer", value_name = "URL")]
     pub(crate) urls: Vec<ServerUrl>,
     /// File with the password for the peers in its first line
@@ -61,7 +61,7 @@ pub(crate) struct PeerSites {
 
 #[derive(Debug, Args)]
 pub(crate) struct InitGossip {
-    /// Table to replicate, such as orders or sales.orders; repeat it for more
+    /// Table to replicate, such as orders or sales.orders; can be repeated
     #[arg(short, long = "table", value_name = "NAME", required = true)]
     pub(crate) tables: Vec<String>,
     /// Column whose changes add up; in other columns, the last writer wins
@@ -86,7 +86,7 @@ pub(crate) struct RunGossip {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ShowGossip {
+pub(crate) struct GossipStatusOptions {
     #[command(flatten)]
     pub(crate) local: LocalSite,
     #[command(flatten)]

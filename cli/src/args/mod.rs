@@ -47,7 +47,9 @@ pub(crate) use genesis::{
     AddAccount, AddBootstrapPeer, AddValidator, FetchGenesis, GenesisCommand, NewGenesis,
     WriteGentx,
 };
-pub(crate) use gossip::{GossipCommand, InitGossip, LocalSite, PeerSites, RunGossip, ShowGossip};
+pub(crate) use gossip::{
+    GossipCommand, GossipStatusOptions, InitGossip, LocalSite, PeerSites, RunGossip,
+};
 pub(crate) use gov::{GovCommand, ProposeCommand, RelationKind};
 pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,

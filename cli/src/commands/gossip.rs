@@ -4,14 +4,16 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use pyralog_console::files;
-use pyralog_gossip::{Agent, Endpoint, Event, GossipError, NewTable};
+use pyralog_gossip::{Agent, Endpoint, Event, GossipError, TableSpec};
 use pyralog_transport::TrustedCertificates;
 use serde::Serialize;
 use tokio::runtime;
 
 use super::mirror::config;
 use super::serve::stop_signal;
-use crate::args::{GossipCommand, InitGossip, LocalSite, PeerSites, RunGossip, ShowGossip};
+use crate::args::{
+    GossipCommand, GossipStatusOptions, InitGossip, LocalSite, PeerSites, RunGossip,
+};
 use crate::context::Context;
 use crate::error::CliError;
 
@@ -76,7 +78,7 @@ impl Site {
 }
 
 async fn init(args: &InitGossip, context: &Context<'_>) -> Result<(), CliError> {
-    let tables = args.tables.iter().map(|name| NewTable {
+    let tables = args.tables.iter().map(|name| TableSpec {
         name: name.clone(),
         counters: Vec::new(),
     });
@@ -133,7 +135,7 @@ struct SiteView<'a> {
     is_captured: bool,
 }
 
-async fn status(args: &ShowGossip, context: &Context<'_>) -> Result<(), CliError> {
+async fn status(args: &GossipStatusOptions, context: &Context<'_>) -> Result<(), CliError> {
     let sites = sites(&args.local, Some(&args.peers), context)?;
     let mut views = Vec::new();
     for site in &sites {

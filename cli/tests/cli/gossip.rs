@@ -372,6 +372,13 @@ fn replication_waits_until_definitions_are_equal_again() {
         "1,a,1,0,blue,7"
     );
 
+    // Writes between a change of a type and its undoing replicate too.
+    sites.sql(0, "ALTER TABLE products ALTER name TYPE varchar(50)");
+    sites.sql(0, "UPDATE products SET name = 'narrow'");
+    sites.sql(0, "ALTER TABLE products ALTER name TYPE text");
+    assert_eq!(sites.converged("SELECT name FROM products"), "narrow");
+    sites.sql(0, "UPDATE products SET name = 'a'");
+
     let drop_column = "ALTER TABLE products DROP price";
     sites.sql(1, drop_column);
     sites.sql(0, "UPDATE products SET price = 8, views = 4");

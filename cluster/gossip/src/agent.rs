@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::protocol::{Delta, Progress, Repair, Replica as _, capture, merge, pull};
 use crate::sql::Connection;
-use crate::{Endpoint, GossipError, NewTable};
+use crate::{Endpoint, GossipError, TableSpec};
 
 /// Rows in a batch. Too low: many commits. Too high: a merge locks many rows, for long.
 const BATCH_ROWS_MAX: usize = 1_000;
@@ -23,7 +23,7 @@ const STEP_TIMEOUT: Duration = Duration::from_mins(1);
 /// Pause after repeated failures, in intervals. Too low: load on a database in trouble. Too high:
 /// replication resumes late.
 const BACKOFF_MAX: u32 = 8;
-/// Failures in a row from which those that normally pass are reported. Too low: noise. Too high: a
+/// Consecutive transient failures that are not reported. Too low: noise. Too high: a
 /// stall is reported late.
 const QUIET_FAILURES_MAX: u32 = 5;
 /// Failures in a row after which [`init`] gives up. Too low: it fails before its batches are small enough
@@ -50,11 +50,11 @@ pub struct Agent {
 pub enum Event {
     /// The loop has caught up, for the first time or after a failure.
     CaughtUp,
-    /// The loop has failed in a new way, and goes on trying.
+    /// The loop has hit a new kind of error, and retries.
     Failed(GossipError),
 }
 
-/// Replicated state of a site, in brief.
+/// Summary of the replicated state of a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Status {
     /// Random id of the site.
@@ -68,7 +68,7 @@ pub struct Status {
 }
 
 /// Makes a database a site unless it is one, adds tables to it, and imports their rows.
-pub async fn init(local: &Endpoint, tables: &[NewTable]) -> Result<(), GossipError> {
+pub async fn init(local: &Endpoint, tables: &[TableSpec]) -> Result<(), GossipError> {
     let mut writer = Session::new(local);
     writer
         .run(async |store, _| store.set_up(tables).await)
@@ -127,11 +127,12 @@ impl Agent {
         }
         let (writer, on_event) = (&writer, &on_event);
         let links = self.peers.iter().enumerate().map(async |(index, peer)| {
-            let mut link = Link {
+            let mut link = PeerReplicator {
                 local: Session::new(&self.local),
                 peer: Session::new(peer),
                 writer,
                 repair: None,
+                repair_limit: BATCH_ROWS_MAX,
                 next_repair: Instant::now(),
                 repair_interval: self.repair_interval,
             };
@@ -178,7 +179,7 @@ impl Agent {
     }
 }
 
-/// Reports whether an error occurs in normal operation, and passes by itself.
+/// Reports whether an error is transient.
 fn is_transient(error: &GossipError) -> bool {
     use GossipError::{BatchTooLarge, Conflict, Importing};
     matches!(error, BatchTooLarge | Conflict | Importing)
@@ -234,17 +235,19 @@ impl<'a> Session<'a> {
 }
 
 /// Replication from one peer.
-struct Link<'a, 'w> {
+struct PeerReplicator<'a, 'w> {
     /// Session that reads the local state.
     local: Session<'a>,
     peer: Session<'a>,
     writer: &'w Mutex<Session<'a>>,
     repair: Option<Repair>,
+    /// Batch size of repairs. Empty pulls raise that of `peer`, so a repair of large rows would never fit.
+    repair_limit: usize,
     next_repair: Instant,
     repair_interval: Duration,
 }
 
-impl Link<'_, '_> {
+impl PeerReplicator<'_, '_> {
     /// Pulls and merges a batch. If it was the last one, continues a repair that is due.
     async fn round(&mut self) -> Result<Progress, GossipError> {
         let site = self.local.run(async |local, _| local.site().await).await?;
@@ -261,7 +264,9 @@ impl Link<'_, '_> {
             return Ok(Progress::Done);
         }
         let mut repair = self.repair.take().unwrap_or_else(Repair::new);
+        std::mem::swap(&mut self.peer.limit, &mut self.repair_limit);
         let result = self.continue_repair(&mut repair).await;
+        std::mem::swap(&mut self.peer.limit, &mut self.repair_limit);
         // A repair that has failed waits too, so that it does not read all rows in each round.
         self.next_repair = Instant::now() + self.repair_interval;
         if result.as_ref().err().is_none_or(is_transient) && !repair.is_finished() {

@@ -13,7 +13,7 @@ pub enum GossipError {
     /// The database refused a statement or the login.
     #[error("the database returned an error: {0}")]
     Refused(String),
-    /// A server on another machine would not be authenticated.
+    /// A remote server has no trusted certificate.
     #[error("cannot authenticate the server {0}; pass its certificate with --trusted-certs")]
     Unauthenticated(String),
     /// The database is not a site.
@@ -41,31 +41,33 @@ pub enum GossipError {
     /// The rows of a batch need too much memory. A smaller batch succeeds.
     #[error("a batch of rows is too large")]
     BatchTooLarge,
-    /// A local transaction got in the way. Another attempt may succeed.
-    #[error("local transactions lock or change the same rows; end those that stay open")]
+    /// Lock or serialization conflict with a local transaction. A retry may succeed.
+    #[error(
+        "merge conflicts with a local transaction; commit or roll back long-running transactions"
+    )]
     Conflict,
     /// This site or the peer is reading the rows that its tables had before.
     #[error(
-        "one of the sites is importing its tables; wait until `pyralog gossip run` has done so"
+        "one of the sites is importing its tables; wait for `pyralog gossip run` to finish the import"
     )]
     Importing,
     /// The sites have different tables.
     #[error(
-        "the sites differ in their replicated tables, or in columns, constraints or counters; \
-         make them equal"
+        "schema mismatch: the sites differ in replicated tables, columns, constraints or counters; \
+         apply the same definitions at each site"
     )]
-    OtherDefinitions,
+    SchemaMismatch,
     /// The peer has the id of the local site.
-    #[error("the peer is this site or a copy of its files; begin each site with a new database")]
+    #[error("the peer is this site or a copy of its files; create each site from a new database")]
     SameSite,
     /// A timestamp is this far ahead of the local clock.
     #[error(
-        "a change is {} s ahead of the local clock, at most {} s are accepted; correct the clocks",
+        "a change is {} s ahead of the local clock, at most {} s are accepted; synchronize the clocks",
         .0.as_secs(), CLOCK_DRIFT_MAX.as_secs()
     )]
     ClockDrift(Duration),
     /// The version vector would have more than this many entries.
-    #[error("more than {0} sites have written; set up all sites again")]
+    #[error("more than {0} sites have written; reinitialize all sites")]
     TooManySites(usize),
     /// The schema `pyralog_gossip` has unexpected content.
     #[error(

@@ -35,4 +35,4 @@ mod sql;
 
 pub use agent::{Agent, Event, Status, init, status};
 pub use error::GossipError;
-pub use sql::{Endpoint, NewTable};
+pub use sql::{Endpoint, TableSpec};

@@ -18,8 +18,8 @@ pub(crate) use pull::{Delta, pull};
 pub(crate) use repair::Repair;
 pub(crate) use row::{Digest, ROW_BYTES_MAX, Row, RowId, Values};
 pub(crate) use store::{
-    Change, Opened, Operation, Page, Record, Replica, RowUpdate, Site, Store, Summary, Version,
-    Write,
+    Change, Operation, Page, Record, Replica, RowUpdate, Site, Store, Summary, TransactionStart,
+    Version, Write,
 };
 pub(crate) use table::{Key, MergeRule, Table, Tables};
 pub(crate) use transaction::{Progress, capture, merge};

@@ -23,7 +23,7 @@ use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::types::{FromSql, ToSql, Type};
 use tokio_postgres::{Client, Config, NoTls, Row};
 
-pub use setup::NewTable;
+pub use setup::TableSpec;
 
 use self::catalog::Catalog;
 use crate::GossipError;

@@ -158,15 +158,33 @@ fn selected_tables<'s>(
     Ok(tables)
 }
 
-/// Reports whether the columns of a record have the types that they have now.
+/// Reports whether the values of a record have the types that their columns have now.
 fn has_current_types(snapshot: &Snapshot, record: &KeyedRow, table: &Table) -> bool {
     snapshot.rows.schema(record).is_some_and(|schema| {
         let then = schema.fields.iter().flat_map(|field| field.columns.iter());
         schema.version == table.version
-            || then.zip(&table.columns).all(|(then, now)| {
-                now.is_dropped || then.type_name.as_str() == now.column_type.to_string()
-            })
+            || then
+                .zip(&table.columns)
+                .zip(ColumnValues::new(record.row().values))
+                .all(|((then, now), cell)| {
+                    // A change to a wider type writes no new records, so the old ones must stay readable.
+                    let fits = |cell| decode_cell(&now.column_type, cell).is_ok();
+                    now.is_dropped
+                        || (base_type(then.type_name.as_str())
+                            == base_type(&now.column_type.to_string())
+                            && cell.is_ok_and(|cell| cell.is_none_or(fits)))
+                })
     })
+}
+
+/// Returns the same name for all types that differ only in their maximum length.
+fn base_type(name: &str) -> &str {
+    match name.split_once('(').map_or(name, |(base, _)| base) {
+        _ if name.ends_with("[]") => name,
+        "character varying" => "text",
+        "numeric" => "numeric",
+        _ => name,
+    }
 }
 
 /// Returns the values of a record as text, without dropped columns, and adds their length to `bytes`.

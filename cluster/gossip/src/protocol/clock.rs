@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// Lead over the local clock up to which a site accepts timestamps. Too low: ordinary clock skew stops
+/// Maximum clock skew of an accepted timestamp. Too low: ordinary clock skew stops
 /// replication. Too high: a site with a fast clock wins conflicts for that long.
 pub(crate) const CLOCK_DRIFT_MAX: Duration = Duration::from_mins(1);
 /// Bits of the logical part of a timestamp.

@@ -65,7 +65,7 @@ impl Site {
         } else if peer.is_importing() || self.is_importing() {
             Err(GossipError::Importing)
         } else if peer.definitions != self.definitions {
-            Err(GossipError::OtherDefinitions)
+            Err(GossipError::SchemaMismatch)
         } else {
             Ok(())
         }

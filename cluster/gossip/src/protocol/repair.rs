@@ -2,7 +2,7 @@
 //!
 //! Version vectors miss changes after a site was restored from a backup, or lost for good. The tree
 //! has a node for each prefix of row ids. A node is the sum of its leaves, so a database computes it with
-//! one aggregate query. Sums detect accidents, not forgery.
+//! one aggregate query. Sums detect accidental divergence; they are not collision-resistant.
 
 use super::pull::Delta;
 use super::row::RowId;
@@ -70,15 +70,15 @@ impl Repair {
         let mut children = Vec::new();
         if *rows <= limit as u64 || prefix.len() == size_of::<RowId>() {
             // The node may have grown since. The next repair finds the rest.
-            let theirs = peer.digests(prefix, 2 * limit).await?;
-            let own = local.digests(prefix, 2 * limit).await?;
-            let differing = theirs.iter().filter(|(id, it)| own.get(id) != Some(it));
+            let remote = peer.digests(prefix, 2 * limit).await?;
+            let known = local.digests(prefix, 2 * limit).await?;
+            let differing = remote.iter().filter(|(id, it)| known.get(id) != Some(it));
             self.ids.extend(differing.map(|(id, _)| *id));
         } else {
-            let theirs = peer.children(prefix).await?;
-            let own = local.children(prefix).await?;
-            for (byte, summary) in theirs {
-                if own.get(&byte) != Some(&summary) {
+            let remote = peer.children(prefix).await?;
+            let known = local.children(prefix).await?;
+            for (byte, summary) in remote {
+                if known.get(&byte) != Some(&summary) {
                     let prefix = [prefix.as_slice(), &[byte]].concat();
                     let rows = summary.rows;
                     children.push(Node { prefix, rows });

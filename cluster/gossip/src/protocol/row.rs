@@ -57,7 +57,7 @@ struct Cell {
     /// Value; in a counter, the value from which it counts.
     register: Register,
     /// Sum of the increments of each site, in a counter.
-    shares: BTreeMap<SiteId, Share>,
+    shares: BTreeMap<SiteId, CounterShard>,
 }
 
 /// Last-writer-wins register. The greater one wins.
@@ -71,7 +71,7 @@ struct Register {
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize,
 )]
-struct Share {
+struct CounterShard {
     time: Time,
     total: i64,
 }

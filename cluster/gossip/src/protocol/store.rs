@@ -63,7 +63,7 @@ impl Site {
 }
 
 /// State at the start of a transaction.
-pub(crate) struct Opened {
+pub(crate) struct TransactionStart {
     pub(crate) site: Site,
     pub(crate) tables: Arc<Tables>,
     /// Clock of the database.
@@ -159,7 +159,7 @@ pub(crate) trait Replica {
 /// Local database. Its transactions are `READ COMMITTED`. After an error, the caller rolls back.
 pub(crate) trait Store: Replica {
     /// Begins a transaction that excludes those of other agents of the site.
-    async fn begin(&mut self) -> Result<Opened, GossipError>;
+    async fn begin(&mut self) -> Result<TransactionStart, GossipError>;
 
     /// Reads committed records. Fails with [`GossipError::Conflict`] if the definitions have changed.
     async fn records(&mut self, from: Version) -> Result<Page, GossipError>;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use super::clock::{CLOCK_DRIFT_MAX, Stamp, Time};
 use super::pull::Delta;
 use super::row::{Row, RowId};
-use super::store::{Change, Opened, Operation, RowUpdate, Site, Store, Write};
+use super::store::{Change, Operation, RowUpdate, Site, Store, TransactionStart, Write};
 use super::table::{Key, Tables};
 use crate::GossipError;
 
@@ -59,7 +59,7 @@ pub(crate) async fn merge(
 ) -> Result<Progress, GossipError> {
     let mut transaction = Transaction::begin(store).await?;
     transaction.check(delta)?;
-    let news = transaction.lock_news(delta).await?;
+    let news = transaction.lock_changed_rows(delta).await?;
     if !transaction.capture_records(limit).await? {
         transaction.commit().await?;
         return Ok(Progress::Partial);
@@ -89,7 +89,7 @@ struct Transaction<'s, S> {
 
 impl<'s, S: Store> Transaction<'s, S> {
     async fn begin(store: &'s mut S) -> Result<Self, GossipError> {
-        let Opened { site, tables, now } = store.begin().await?;
+        let TransactionStart { site, tables, now } = store.begin().await?;
         let saved = site.clone();
         let mut site = site;
         let definitions = tables.hash();
@@ -237,7 +237,7 @@ impl<'s, S: Store> Transaction<'s, S> {
             return Err(GossipError::Importing);
         }
         if delta.definitions != self.site.definitions {
-            return Err(GossipError::OtherDefinitions);
+            return Err(GossipError::SchemaMismatch);
         }
         let mut rows = delta.rows.iter();
         if !rows.all(|(id, row)| row.is_valid(*id, &self.tables)) {
@@ -253,12 +253,12 @@ impl<'s, S: Store> Transaction<'s, S> {
 
     /// Returns the rows to which a delta adds something, and locks them. Without the locks, a merge would
     /// never win the race for a row that clients write all the time.
-    async fn lock_news(&mut self, delta: &Delta) -> Result<Vec<RowId>, GossipError> {
+    async fn lock_changed_rows(&mut self, delta: &Delta) -> Result<Vec<RowId>, GossipError> {
         self.load(delta.rows.keys().copied()).await?;
-        let news = delta.rows.iter().filter(|(id, theirs)| {
+        let news = delta.rows.iter().filter(|(id, remote)| {
             let own = &self.rows[id].after;
             let mut merged = own.clone();
-            merged.merge(theirs);
+            merged.merge(remote);
             merged != *own
         });
         let news: Vec<_> = news.map(|(id, _)| *id).collect();

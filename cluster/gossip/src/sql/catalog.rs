@@ -87,7 +87,7 @@ impl Layout {
             };
             if let Some(old) = known.columns.iter().find(is_same) {
                 return Err(format!(
-                    "column {new} has replaced column {old}; undo this, or set up all sites again"
+                    "column {new} has replaced column {old}; undo this, or reinitialize all sites"
                 ));
             }
         }
@@ -141,7 +141,7 @@ impl Connection {
         Ok(catalog)
     }
 
-    /// Records the columns that the tables have got.
+    /// Records newly added columns.
     pub(super) async fn register_columns(&self, catalog: &Catalog) -> Result<(), GossipError> {
         for known in &catalog.registered {
             let layout = catalog.layout(&known.name)?;
@@ -185,7 +185,7 @@ impl Connection {
     async fn describe(&self, known: &Registration) -> Result<(Layout, Table), GossipError> {
         let (id, name) = self.find_table(&known.name).await?;
         if id != known.id {
-            let problem = "it was replaced by another table; set up all sites again";
+            let problem = "it was replaced by another table; reinitialize all sites";
             return Err(refuse(&name, problem.to_owned()));
         }
         let columns = self.read_columns(id).await?;
@@ -300,7 +300,7 @@ fn define(layout: &Layout, known: &Registration, checks: Vec<String>) -> Result<
         }
         if is_key && !column.can_be_key() {
             return Err(format!(
-                "equal values of the key column {name} can differ as text; use another type than \
+                "equal values of the key column {name} can differ as text; use a type other than \
                  {sql_type}"
             ));
         }

@@ -21,7 +21,7 @@ const SCHEMA: &str = "CREATE SCHEMA IF NOT EXISTS pyralog_gossip;
 
 /// Table to replicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NewTable {
+pub struct TableSpec {
     /// Name as in SQL, in the schema `public` unless it has another one.
     pub name: String,
     /// Columns whose changes add up. In the others, the last writer wins.
@@ -30,7 +30,7 @@ pub struct NewTable {
 
 impl Connection {
     /// Creates the site if it does not exist, and adds tables. Changes nothing if it refuses one.
-    pub(crate) async fn set_up(&mut self, tables: &[NewTable]) -> Result<(), GossipError> {
+    pub(crate) async fn set_up(&mut self, tables: &[TableSpec]) -> Result<(), GossipError> {
         let begin = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = public";
         self.client.batch_execute(begin).await?;
         self.client.batch_execute(SCHEMA).await?;
@@ -62,7 +62,7 @@ impl Connection {
         Ok(site)
     }
 
-    async fn register(&self, table: &NewTable) -> Result<(), GossipError> {
+    async fn register(&self, table: &TableSpec) -> Result<(), GossipError> {
         let (id, name) = self.find_table(&table.name).await?;
         if name.starts_with("pyralog_gossip.") {
             return Err(refuse(&name, "it contains replication state".to_owned()));
@@ -82,7 +82,7 @@ impl Connection {
         if known != counters {
             let known = known.join(", ");
             let problem = format!(
-                "it is replicated with the counters ({known}); to change them, set up all sites again"
+                "it is replicated with the counters ({known}); to change them, reinitialize all sites"
             );
             return Err(refuse(&name, problem));
         }

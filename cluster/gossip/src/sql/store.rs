@@ -15,8 +15,8 @@ use super::replica::time_column;
 use super::{BATCH_BYTES_MAX, Connection, column, decode, encode, read_batch};
 use crate::GossipError;
 use crate::protocol::{
-    Change, Key, Opened, Operation, Page, ROW_BYTES_MAX, Record, Row, RowId, RowUpdate, Site,
-    Store, Values, Version, Write,
+    Change, Key, Operation, Page, ROW_BYTES_MAX, Record, Row, RowId, RowUpdate, Site, Store,
+    TransactionStart, Values, Version, Write,
 };
 
 /// Source with a row `item.i` for each row in the array.
@@ -217,7 +217,7 @@ fn encode_content(row: &Row) -> Result<Option<Vec<u8>>, GossipError> {
 }
 
 impl Store for Connection {
-    async fn begin(&mut self) -> Result<Opened, GossipError> {
+    async fn begin(&mut self) -> Result<TransactionStart, GossipError> {
         self.client
             .batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED")
             .await?;
@@ -225,7 +225,7 @@ impl Store for Connection {
         let catalog = self.load_catalog().await?;
         self.register_columns(&catalog).await?;
         let tables = Arc::clone(&catalog.tables);
-        Ok(Opened { site, tables, now })
+        Ok(TransactionStart { site, tables, now })
     }
 
     async fn records(&mut self, from: Version) -> Result<Page, GossipError> {

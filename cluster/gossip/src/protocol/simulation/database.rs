@@ -12,9 +12,9 @@ use super::oracle::WriteId;
 use super::{Shared, World};
 use crate::GossipError;
 use crate::protocol::{
-    CLOCK_DRIFT_MAX, Change, Digest, Key, MergeRule, Opened, Operation, Page, Record, Replica, Row,
-    RowId, RowUpdate, Site, SiteId, Stamp, Store, Summary, Table, Tables, Time, Values, Version,
-    Write,
+    CLOCK_DRIFT_MAX, Change, Digest, Key, MergeRule, Operation, Page, Record, Replica, Row, RowId,
+    RowUpdate, Site, SiteId, Stamp, Store, Summary, Table, Tables, Time, TransactionStart, Values,
+    Version, Write,
 };
 
 pub(super) const COUNTER: &str = "count";
@@ -363,13 +363,13 @@ impl Replica for Connection {
 }
 
 impl Store for Connection {
-    async fn begin(&mut self) -> Result<Opened, GossipError> {
+    async fn begin(&mut self) -> Result<TransactionStart, GossipError> {
         while self.call().await?.writer.is_some() {}
         let mut world = self.shared.borrow_mut();
         let time = world.time;
         let database = &mut world.databases[self.to];
         database.writer = Some(self.id);
-        Ok(Opened {
+        Ok(TransactionStart {
             site: database.site.clone(),
             tables: Arc::new(database.tables()),
             now: clock(time + database.skew),

@@ -16,10 +16,11 @@ pub(crate) const P2P_PORT: u16 = 26656;
 pub(crate) const RPC_PORT: u16 = 26657;
 /// Port for metrics and health.
 pub(crate) const METRICS_PORT: u16 = 26660;
-
+/// Port for SQL, if the database is enabled.
+pub(crate) const SQL_PORT: u16 = 25432;
 /// Port at which the machines of a zone reach each other.
 pub(crate) const ZONE_PORT: u16 = 26659;
-const PORTS: [u16; 4] = [P2P_PORT, RPC_PORT, METRICS_PORT, ZONE_PORT];
+const PORTS: [u16; 5] = [P2P_PORT, RPC_PORT, METRICS_PORT, SQL_PORT, ZONE_PORT];
 /// Number of possible subnets. 0 is excluded, because 127.0.0.1 is the default address of
 /// other programs.
 const SUBNET_COUNT: u8 = 254;

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use pyralog_genesis::{Consensus, ConsensusKind};
 
-use super::addresses::{METRICS_PORT, P2P_PORT, RPC_PORT, socket};
+use super::addresses::{METRICS_PORT, P2P_PORT, RPC_PORT, SQL_PORT, socket};
 use super::directory::NetDirectory;
 use super::error::NetError;
 use super::names::{NodeName, Role};
@@ -97,6 +97,7 @@ fn own_settings(nodes: &[Node], at: usize) -> Vec<String> {
     let mut settings = vec![
         format!("rpc.listen={}", socket(ip, RPC_PORT)),
         format!("metrics.listen={}", socket(ip, METRICS_PORT)),
+        format!("database.listen={}", socket(ip, SQL_PORT)),
         "p2p.enabled=true".to_owned(),
         format!("p2p.listen={}", socket(ip, P2P_PORT)),
     ];

@@ -31,8 +31,9 @@ pub(crate) fn signer_of(consensus: ConsensusKind, node: NodeName) -> Option<Node
 }
 
 /// Settings that the network assigns to each node.
-const ASSIGNED_SETTINGS: [&str; 6] = [
+const ASSIGNED_SETTINGS: [&str; 7] = [
     "rpc.listen",
+    "database.listen",
     "metrics.listen",
     "p2p.enabled",
     "p2p.listen",

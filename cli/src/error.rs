@@ -44,6 +44,8 @@ pub(crate) enum CliError {
     NeedsConfirmation,
     #[error("--time: {0}")]
     InvalidTime(Problem),
+    #[error("--membership: {}", Problem::WorkWithValidators)]
+    MembershipWithWork,
 
     // Input and output.
     #[error(transparent)]
@@ -102,10 +104,10 @@ pub(crate) enum CliError {
         problem: pyralog_gossip::GossipError,
     },
     #[error(
-        "the sites have not converged; if this lasts, read the log of `pyralog gossip run` at each"
+        "the sites have not converged; if this persists, check the log of `pyralog gossip run` at each site"
     )]
     NotConverged,
-    #[error("invalid counter '{0}': expected TABLE.COLUMN, with the table as it follows --table")]
+    #[error("invalid counter '{0}': expected TABLE.COLUMN, with TABLE spelled as in --table")]
     GossipCounter(String),
     #[error("cannot read certificates from {}: {source}", path.display())]
     TrustedCertificates { path: PathBuf, source: io::Error },

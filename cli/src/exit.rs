@@ -24,6 +24,7 @@ impl CommandError for CliError {
             | Self::UnknownHost(_)
             | Self::MemberOfCluster { .. }
             | Self::GossipCounter(_)
+            | Self::MembershipWithWork
             | Self::InvalidTime(_) => Exit::Usage,
             Self::Access(error) if error.is_usage() => Exit::Usage,
             Self::GuardInUse { .. }

@@ -35,6 +35,8 @@ impl Turn {
 
     /// Returns the turn of a slot, counted from the first slot of the first epoch. An epoch takes an odd
     /// number of turns; otherwise the same validators would always have its last slot.
+    ///
+    /// Bare integer: slots are counted in no other place.
     pub const fn of_slot(slot: u64, epoch_slots: u64) -> Self {
         let (epoch, offset) = (slot / epoch_slots, slot % epoch_slots);
         Self(epoch.wrapping_mul(epoch_slots | 1).wrapping_add(offset))

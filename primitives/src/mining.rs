@@ -171,6 +171,8 @@ impl MiningJob {
     }
 
     /// Returns the first nonce of a range that meets the target.
+    ///
+    /// Bare integer: a range of a newtype cannot be iterated.
     pub fn search(&self, nonces: Range<u64>) -> Option<WorkNonce> {
         let target = self.target.to_bytes();
         let prefix = |hash: &RawHash| u64::from_be_bytes(hash.as_chunks().0[0]);

@@ -365,11 +365,6 @@ impl Economy {
         let burned = self.burned.get().saturating_add(burned_fees.get());
         Amount::new(self.issued.get().saturating_sub(burned))
     }
-
-    /// Returns the annual inflation rate, rounded down.
-    pub fn inflation_rate(&self) -> BasisPoints {
-        BasisPoints::saturating(self.inflation / (PRECISION / BasisPoints::MAX.get()))
-    }
 }
 
 /// Validators that were recently slashed for double-signing, oldest first.

@@ -65,6 +65,9 @@ fn membership(args: &NewGenesis) -> Option<MembershipKind> {
 }
 
 fn build_document(args: &NewGenesis) -> Result<String, CliError> {
+    if args.consensus == ConsensusKind::Pow && args.membership.is_some() {
+        return Err(CliError::MembershipWithWork);
+    }
     let time = match &args.time {
         Some(time) => parse_time(time).map_err(CliError::InvalidTime)?,
         None => now(),

@@ -19,7 +19,7 @@ const MAGIC: [u8; 8] = *b"PYRATT\x01\0";
 /// Larger than the file of any version.
 const FILE_BYTES_MAX: ByteCount = ByteCount::new(4096);
 
-/// See the [module](self).
+/// The last link that a key has signed. It admits only links that cannot be slashed together with an earlier one.
 #[derive(Debug)]
 pub struct AttestationGuard<D> {
     disk: D,

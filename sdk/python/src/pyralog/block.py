@@ -3,7 +3,7 @@
 from typing import Any, cast
 
 from .codec import option, struct
-from .errors import ensure
+from .errors import VerificationError, ensure
 from .generated import codecs
 from .generated import types as t
 from .hash import domain_hash
@@ -67,19 +67,19 @@ def verify_certificate(
     """Verifies that a quorum of the set that a header names has signed it. Returns the signers."""
     height, value = header["height"], block_id(header)
     ensure(header["genesis"] == genesis, "wrong_network", f"the header is of network {header['genesis']}")
-    ensure(
-        "solo" in certificate or "quorum" in certificate,
-        "unsupported_certificate",
-        "this library does not verify proof of work or proof of stake; use `pyralog light`",
-    )
     if "solo" in certificate:
         solo = certificate["solo"]
         signed, bitmap, signatures = (solo["height"], solo["value"]), b"\1", [solo["signature"]]
         message = vote_sign_bytes(genesis, "solo", height, 0, value)
-    else:
+    elif "quorum" in certificate:
         quorum = certificate["quorum"]
         signed, bitmap, signatures = (quorum["height"], quorum["value"]), quorum["signers"], quorum["signatures"]
         message = vote_sign_bytes(genesis, "precommit", height, quorum["round"], value)
+    else:
+        raise VerificationError(
+            "unsupported_certificate",
+            "this library does not verify proof of work or proof of stake; use `pyralog light`",
+        )
     ensure(
         signed == (height, value), "certificate_mismatch", f"the certificate of height {height} is for another block"
     )

@@ -48,6 +48,8 @@ export const DOMAINS = {
     "bid secret": "pyralog 2026-12-26 bid secret v1",
     "storage seed": "pyralog 2026-12-26 storage seed v1",
     "storage sample": "pyralog 2026-12-26 storage sample v1",
+    "unsealed header": "pyralog 2026-12-26 unsealed header v1",
+    "block work": "pyralog 2026-12-26 block work v1",
 };
 
 /** Verifying key of range proofs in development networks. Anybody can forge proofs for it. */

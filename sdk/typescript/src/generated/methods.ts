@@ -32,6 +32,21 @@ export abstract class Methods {
         return this.call("pyralog_waitTransaction", [[t.TransactionId, transaction], [t.DurationMs, timeout], [t.WaitFor, waitFor]], t.TransactionStatus);
     }
 
+    /** Returns the confirmations of a transaction, if the best chain contains it. */
+    confirmations(transaction: t.TransactionId): Promise<t.ConfirmationsView | null> {
+        return this.call("pyralog_confirmations", [[t.TransactionId, transaction]], c.option(t.ConfirmationsView));
+    }
+
+    /** Returns the block that miners should work on. Needs a node that runs with --mine. */
+    miningJob(): Promise<t.MiningJobView | null> {
+        return this.call("pyralog_miningJob", [], c.option(t.MiningJobView));
+    }
+
+    /** Submits the nonce of a mined block. */
+    submitNonce(sealHash: t.Hash, nonce: t.WorkNonce): Promise<boolean> {
+        return this.call("pyralog_submitNonce", [[t.Hash, sealHash], [t.WorkNonce, nonce]], c.boolean);
+    }
+
     /** Returns the status of the node. */
     status(): Promise<t.NodeStatus> {
         return this.call("pyralog_status", [], t.NodeStatus);

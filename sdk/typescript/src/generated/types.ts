@@ -267,6 +267,18 @@ export const Relation: c.Codec<Relation> = c.variants({
     "stark_rollup": null,
 });
 
+/** Parameter of a consensus in a proposal. */
+export type ConsensusParameter = {
+    /** Key of the parameter in the genesis document. */
+    name: Name,
+    /** Value in the smallest unit of the parameter. */
+    value: ParameterValue,
+};
+export const ConsensusParameter: c.Codec<ConsensusParameter> = c.struct({
+    "name": Name,
+    "value": ParameterValue,
+});
+
 /** Change that a proposal makes. New variants are appended at the end. */
 export type ProposalContent = "text" | {
     /** Sets a parameter. */
@@ -317,6 +329,16 @@ export type ProposalContent = "text" | {
         /** Relation that the statement proves. */
         relation: Relation,
     },
+} | {
+    /** Changes the consensus from a height on. */
+    change_consensus: {
+        /** First height of the new consensus. */
+        height: Height,
+        /** Kind of consensus, as in the genesis document. */
+        kind: Name,
+        /** Parameters that differ from their defaults. */
+        parameters: ConsensusParameter[],
+    },
 };
 export const ProposalContent: c.Codec<ProposalContent> = c.variants({
     "text": null,
@@ -344,6 +366,11 @@ export const ProposalContent: c.Codec<ProposalContent> = c.variants({
     "register_statement": c.struct({
         "statement": StatementId,
         "relation": Relation,
+    }),
+    "change_consensus": c.struct({
+        "height": Height,
+        "kind": Name,
+        "parameters": c.list(ConsensusParameter, 16),
     }),
 });
 
@@ -389,12 +416,13 @@ export const GovernanceAction: c.Codec<GovernanceAction> = c.variants({
 });
 
 /** Kind of a vote. */
-export type VoteKind = "solo" | "prevote" | "precommit" | "proposal";
+export type VoteKind = "solo" | "prevote" | "precommit" | "proposal" | "attestation";
 export const VoteKind: c.Codec<VoteKind> = c.variants({
     "solo": null,
     "prevote": null,
     "precommit": null,
     "proposal": null,
+    "attestation": null,
 });
 
 export type Round = bigint;
@@ -451,6 +479,57 @@ export const SignedProposal: c.Codec<SignedProposal> = c.struct({
     "signature": Signature,
 });
 
+export type Era = bigint;
+export const Era: c.Codec<Era> = c.decimal(32);
+
+export type Epoch = bigint;
+export const Epoch: c.Codec<Epoch> = c.decimal(64);
+
+/** Last block of a branch before an epoch. */
+export type EpochCheckpoint = {
+    /** The epoch. */
+    epoch: Epoch,
+    /** Height of the block. */
+    height: Height,
+    /** Id of the block. */
+    block: BlockId,
+};
+export const EpochCheckpoint: c.Codec<EpochCheckpoint> = c.struct({
+    "epoch": Epoch,
+    "height": Height,
+    "block": BlockId,
+});
+
+/** Content of an attestation. */
+export type Link = {
+    /** Era of the validator set that attests. */
+    era: Era,
+    /** A justified checkpoint. */
+    source: EpochCheckpoint,
+    /** A later checkpoint on the same branch. */
+    target: EpochCheckpoint,
+};
+export const Link: c.Codec<Link> = c.struct({
+    "era": Era,
+    "source": EpochCheckpoint,
+    "target": EpochCheckpoint,
+});
+
+/** A validator's signed vote for a link. */
+export type Attestation = {
+    /** The link. */
+    link: Link,
+    /** Address of the validator. */
+    validator: Address,
+    /** The validator's signature over `Link::sign_bytes`. */
+    signature: Signature,
+};
+export const Attestation: c.Codec<Attestation> = c.struct({
+    "link": Link,
+    "validator": Address,
+    "signature": Signature,
+});
+
 /** Self-contained proof that a validator equivocated; anyone can verify it at any time. New variants are appended at the end. */
 export type Evidence = {
     /** Two different votes of one kind in one round. */
@@ -468,6 +547,14 @@ export type Evidence = {
         /** The other proposal. */
         second: SignedProposal,
     },
+} | {
+    /** Two attestations that are a double vote or a surround vote. */
+    conflicting_attestations: {
+        /** The attestation with the smaller encoding. */
+        first: Attestation,
+        /** The other attestation. */
+        second: Attestation,
+    },
 };
 export const Evidence: c.Codec<Evidence> = c.variants({
     "double_vote": c.struct({
@@ -477,6 +564,10 @@ export const Evidence: c.Codec<Evidence> = c.variants({
     "double_proposal": c.struct({
         "first": SignedProposal,
         "second": SignedProposal,
+    }),
+    "conflicting_attestations": c.struct({
+        "first": Attestation,
+        "second": Attestation,
     }),
 });
 
@@ -872,10 +963,55 @@ export const StateRoot: c.Codec<StateRoot> = c.fixedHex(32);
 export type ParametersHash = string;
 export const ParametersHash: c.Codec<ParametersHash> = c.fixedHex(32);
 
-/** Proof besides votes that a block is acceptable. Proof of work and proof of stake append their variants. */
-export type Seal = "empty";
+/** Upper bound of a work hash, in Bitcoin's compact form (`nBits`): one byte of length, and the three leading bytes. */
+export type Target = number;
+export const Target: c.Codec<Target> = c.integer(32);
+
+/** Block from which the difficulty adjustment measures time. A seal repeats it, so that the next target follows from the parent's header alone. */
+export type RetargetBase = {
+    /** Height of the block. */
+    height: Height,
+    /** Timestamp of the block. */
+    time: TimestampMs,
+    /** Target of the block. */
+    target: Target,
+};
+export const RetargetBase: c.Codec<RetargetBase> = c.struct({
+    "height": Height,
+    "time": TimestampMs,
+    "target": Target,
+});
+
+export type WorkNonce = bigint;
+export const WorkNonce: c.Codec<WorkNonce> = c.decimal(64);
+
+/** Proof of work of a block. */
+export type WorkSeal = {
+    /** Target that the work hash meets. */
+    target: Target,
+    /** Base of the next difficulty adjustment. */
+    base: RetargetBase,
+    /** The solution. */
+    nonce: WorkNonce,
+};
+export const WorkSeal: c.Codec<WorkSeal> = c.struct({
+    "target": Target,
+    "base": RetargetBase,
+    "nonce": WorkNonce,
+});
+
+/** Proof besides votes that a block is acceptable. New variants are appended at the end. */
+export type Seal = "empty" | {
+    /** Proof of work. */
+    work: WorkSeal,
+} | {
+    /** Signature of the proposer of a slot, over `Header::slot_sign_bytes`. */
+    slot: Signature,
+};
 export const Seal: c.Codec<Seal> = c.variants({
     "empty": null,
+    "work": WorkSeal,
+    "slot": Signature,
 });
 
 /** Block header. Its hash is the block id. */
@@ -890,13 +1026,13 @@ export type Header = {
     time: TimestampMs,
     /** Id of the parent block; zero for the first block. */
     parent: BlockId,
-    /** Address of the proposer. */
+    /** Address of the proposer or the miner. */
     proposer: Address,
     /** Merkle root of the signed transaction ids, in order. */
     tx_root: MerkleRoot,
     /** Merkle root of the evidence. */
     evidence_root: MerkleRoot,
-    /** Hash of the parent's certificate; zero for the first block. */
+    /** Hash of the parent's certificate; zero if the block has none. */
     parent_certificate: CertificateHash,
     /** State root after the parent. */
     state_root: StateRoot,
@@ -1180,9 +1316,6 @@ export const BanView: c.Codec<BanView> = c.struct({
 export type Compute = bigint;
 export const Compute: c.Codec<Compute> = c.decimal(64);
 
-export type WorkNonce = bigint;
-export const WorkNonce: c.Codec<WorkNonce> = c.decimal(64);
-
 /** Unsigned transaction: the content that the sender signs. */
 export type TransactionBody = {
     /** Format version. */
@@ -1235,6 +1368,21 @@ export const Transaction: c.Codec<Transaction> = c.bounded(c.struct({
 export type Signers = Uint8Array;
 export const Signers: c.Codec<Signers> = c.byteString(32);
 
+/** Attestations of a quorum to one link (supermajority link). */
+export type QuorumLink = {
+    /** The link. */
+    link: Link,
+    /** Bitmap of the signers. */
+    signers: Signers,
+    /** Signatures in index order. */
+    signatures: Signature[],
+};
+export const QuorumLink: c.Codec<QuorumLink> = c.struct({
+    "link": Link,
+    "signers": Signers,
+    "signatures": c.list(Signature, 256),
+});
+
 /** Proof that a block is final. New variants are appended at the end. */
 export type Certificate = {
     /** Signature of the only validator of a development network. */
@@ -1260,6 +1408,28 @@ export type Certificate = {
         /** Signatures in index order. */
         signatures: Signature[],
     },
+} | {
+    /** Attestations of a quorum that finalize the block or one of its descendants. */
+    attested: {
+        /** Height of the block. */
+        height: Height,
+        /** Id of the block. */
+        value: BlockId,
+        /** Headers up to the source of the link; none if the block itself is the source. */
+        descendants: Header[],
+        /** The link that finalizes its source. */
+        quorum: QuorumLink,
+    },
+} | {
+    /** Mined blocks on top of the block. */
+    work: {
+        /** Height of the block. */
+        height: Height,
+        /** Id of the block. */
+        value: BlockId,
+        /** Headers up to the last confirmation. */
+        descendants: Header[],
+    },
 };
 export const Certificate: c.Codec<Certificate> = c.variants({
     "solo": c.struct({
@@ -1274,6 +1444,17 @@ export const Certificate: c.Codec<Certificate> = c.variants({
         "signers": Signers,
         "signatures": c.list(Signature, 256),
     }),
+    "attested": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.list(Header, 64),
+        "quorum": QuorumLink,
+    }),
+    "work": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.list(Header, 64),
+    }),
 });
 
 /** Block with header and body. */
@@ -1284,7 +1465,7 @@ export type Block = {
     transactions: Transaction[],
     /** Evidence of validator misbehavior. */
     evidence: Evidence[],
-    /** Finality certificate of the parent; absent in the first block only. */
+    /** Finality certificate of the parent. The first block has none, and a block with a seal may have none. */
     parent_certificate: Certificate | null,
 };
 export const Block: c.Codec<Block> = c.bounded(c.struct({
@@ -1715,6 +1896,21 @@ export const CompactLightBlock: c.Codec<CompactLightBlock> = c.struct({
     "next_validators": ValidatorSetDiff,
 });
 
+/** The block of the best chain that contains a transaction. */
+export type ConfirmationsView = {
+    /** Height of the block. */
+    height: Height,
+    /** Number of blocks on top of it: 0 in the head block, where Bitcoin Core reports 1. */
+    confirmations: BlockCount,
+    /** Set if the block is final. Otherwise a reorganization may remove it. */
+    is_final: boolean,
+};
+export const ConfirmationsView: c.Codec<ConfirmationsView> = c.struct({
+    "height": Height,
+    "confirmations": BlockCount,
+    "is_final": c.boolean,
+});
+
 export type Cursor = string;
 export const Cursor: c.Codec<Cursor> = c.string;
 
@@ -1828,6 +2024,9 @@ export const GenesisView: c.Codec<GenesisView> = c.struct({
     "chain_id": c.string,
     "document": c.string,
 });
+
+export type HashCount = bigint;
+export const HashCount: c.Codec<HashCount> = c.decimal(128);
 
 /** Length of a list, and the roots of the perfect trees that it consists of (the peaks), largest first. */
 export type Peaks = {
@@ -1947,6 +2146,24 @@ export const Limits: c.Codec<Limits> = c.struct({
     "parameters": Parameters,
 });
 
+/** A block that needs a nonce. */
+export type MiningJobView = {
+    /** Height of the block. */
+    height: Height,
+    /** Hash of its header with a zero nonce. */
+    seal_hash: Hash,
+    /** Highest valid work hash, as a big-endian number. */
+    target: Hash,
+    /** Expected number of hashes. */
+    difficulty: HashCount,
+};
+export const MiningJobView: c.Codec<MiningJobView> = c.struct({
+    "height": Height,
+    "seal_hash": Hash,
+    "target": Hash,
+    "difficulty": HashCount,
+});
+
 /** State of a namespace; created by the first write. */
 export type NamespaceState = {
     /** Account that may write. */
@@ -1976,6 +2193,10 @@ export type NodeStatus = {
     genesis: GenesisHash,
     /** Consensus engine. */
     consensus: string,
+    /** Meaning of "final" under this consensus. */
+    finality: string,
+    /** Height of the best block. Where the chain has forks, it is above `height` and may be replaced. */
+    head_height: Height,
     /** Height of the last block that is final and durable on this node. */
     height: Height,
     /** Id of that block; zero before the first block. */
@@ -2002,6 +2223,8 @@ export const NodeStatus: c.Codec<NodeStatus> = c.struct({
     "chain_id": c.string,
     "genesis": GenesisHash,
     "consensus": c.string,
+    "finality": c.string,
+    "head_height": Height,
     "height": Height,
     "block": BlockId,
     "time": TimestampMs,
@@ -2033,9 +2256,9 @@ export const NotarizationState: c.Codec<NotarizationState> = c.struct({
 export type Offence = {
     /** Address of the validator. */
     validator: Address,
-    /** Height of the votes. */
+    /** Height of the votes; of the lower target, for attestations. */
     height: Height,
-    /** Round of the votes. */
+    /** Round of the votes; 0 for attestations. */
     round: Round,
     /** Kind of the votes. */
     kind: VoteKind,

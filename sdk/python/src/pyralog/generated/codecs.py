@@ -120,6 +120,11 @@ Relation: c.Codec[t.Relation] = c.variants({
     "stark_rollup": None,
 })
 
+ConsensusParameter: c.Codec[t.ConsensusParameter] = c.struct({
+    "name": Name,
+    "value": ParameterValue,
+})
+
 ProposalContent: c.Codec[t.ProposalContent] = c.variants({
     "text": None,
     "set_parameter": c.struct({
@@ -146,6 +151,11 @@ ProposalContent: c.Codec[t.ProposalContent] = c.variants({
     "register_statement": c.struct({
         "statement": StatementId,
         "relation": Relation,
+    }),
+    "change_consensus": c.struct({
+        "height": Height,
+        "kind": Name,
+        "parameters": c.sequence(ConsensusParameter, 16),
     }),
 })
 
@@ -174,6 +184,7 @@ VoteKind: c.Codec[t.VoteKind] = c.variants({
     "prevote": None,
     "precommit": None,
     "proposal": None,
+    "attestation": None,
 })
 
 Round: c.Codec[t.Round] = c.decimal(32)
@@ -198,6 +209,28 @@ SignedProposal: c.Codec[t.SignedProposal] = c.struct({
     "signature": Signature,
 })
 
+Era: c.Codec[t.Era] = c.decimal(32)
+
+Epoch: c.Codec[t.Epoch] = c.decimal(64)
+
+EpochCheckpoint: c.Codec[t.EpochCheckpoint] = c.struct({
+    "epoch": Epoch,
+    "height": Height,
+    "block": BlockId,
+})
+
+Link: c.Codec[t.Link] = c.struct({
+    "era": Era,
+    "source": EpochCheckpoint,
+    "target": EpochCheckpoint,
+})
+
+Attestation: c.Codec[t.Attestation] = c.struct({
+    "link": Link,
+    "validator": Address,
+    "signature": Signature,
+})
+
 Evidence: c.Codec[t.Evidence] = c.variants({
     "double_vote": c.struct({
         "first": Vote,
@@ -206,6 +239,10 @@ Evidence: c.Codec[t.Evidence] = c.variants({
     "double_proposal": c.struct({
         "first": SignedProposal,
         "second": SignedProposal,
+    }),
+    "conflicting_attestations": c.struct({
+        "first": Attestation,
+        "second": Attestation,
     }),
 })
 
@@ -371,8 +408,26 @@ StateRoot: c.Codec[t.StateRoot] = c.fixed_hex(32)
 
 ParametersHash: c.Codec[t.ParametersHash] = c.fixed_hex(32)
 
+Target: c.Codec[t.Target] = c.integer(32)
+
+RetargetBase: c.Codec[t.RetargetBase] = c.struct({
+    "height": Height,
+    "time": TimestampMs,
+    "target": Target,
+})
+
+WorkNonce: c.Codec[t.WorkNonce] = c.decimal(64)
+
+WorkSeal: c.Codec[t.WorkSeal] = c.struct({
+    "target": Target,
+    "base": RetargetBase,
+    "nonce": WorkNonce,
+})
+
 Seal: c.Codec[t.Seal] = c.variants({
     "empty": None,
+    "work": WorkSeal,
+    "slot": Signature,
 })
 
 Header: c.Codec[t.Header] = c.struct({
@@ -481,8 +536,6 @@ BanView: c.Codec[t.BanView] = c.struct({
 
 Compute: c.Codec[t.Compute] = c.decimal(64)
 
-WorkNonce: c.Codec[t.WorkNonce] = c.decimal(64)
-
 TransactionBody: c.Codec[t.TransactionBody] = c.bounded(c.struct({
     "version": Version,
     "genesis": GenesisHash,
@@ -503,6 +556,12 @@ Transaction: c.Codec[t.Transaction] = c.bounded(c.struct({
 
 Signers: c.Codec[t.Signers] = c.byte_string(32)
 
+QuorumLink: c.Codec[t.QuorumLink] = c.struct({
+    "link": Link,
+    "signers": Signers,
+    "signatures": c.sequence(Signature, 256),
+})
+
 Certificate: c.Codec[t.Certificate] = c.variants({
     "solo": c.struct({
         "height": Height,
@@ -515,6 +574,17 @@ Certificate: c.Codec[t.Certificate] = c.variants({
         "value": BlockId,
         "signers": Signers,
         "signatures": c.sequence(Signature, 256),
+    }),
+    "attested": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.sequence(Header, 64),
+        "quorum": QuorumLink,
+    }),
+    "work": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.sequence(Header, 64),
     }),
 })
 
@@ -695,6 +765,12 @@ CompactLightBlock: c.Codec[t.CompactLightBlock] = c.struct({
     "next_validators": ValidatorSetDiff,
 })
 
+ConfirmationsView: c.Codec[t.ConfirmationsView] = c.struct({
+    "height": Height,
+    "confirmations": BlockCount,
+    "is_final": c.boolean,
+})
+
 Cursor: c.Codec[t.Cursor] = c.string
 
 EntryView: c.Codec[t.EntryView] = c.struct({
@@ -741,6 +817,8 @@ GenesisView: c.Codec[t.GenesisView] = c.struct({
     "document": c.string,
 })
 
+HashCount: c.Codec[t.HashCount] = c.decimal(128)
+
 Peaks: c.Codec[t.Peaks] = rules.peaks(c.struct({
     "count": LeafCount,
     "roots": c.sequence(Hash, 64),
@@ -785,6 +863,13 @@ Limits: c.Codec[t.Limits] = c.struct({
     "parameters": Parameters,
 })
 
+MiningJobView: c.Codec[t.MiningJobView] = c.struct({
+    "height": Height,
+    "seal_hash": Hash,
+    "target": Hash,
+    "difficulty": HashCount,
+})
+
 NamespaceState: c.Codec[t.NamespaceState] = c.struct({
     "owner": Address,
 })
@@ -799,6 +884,8 @@ NodeStatus: c.Codec[t.NodeStatus] = c.struct({
     "chain_id": c.string,
     "genesis": GenesisHash,
     "consensus": c.string,
+    "finality": c.string,
+    "head_height": Height,
     "height": Height,
     "block": BlockId,
     "time": TimestampMs,

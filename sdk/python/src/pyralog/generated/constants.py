@@ -47,6 +47,8 @@ DOMAINS = {
     "bid secret": "pyralog 2026-12-26 bid secret v1",
     "storage seed": "pyralog 2026-12-26 storage seed v1",
     "storage sample": "pyralog 2026-12-26 storage sample v1",
+    "unsealed header": "pyralog 2026-12-26 unsealed header v1",
+    "block work": "pyralog 2026-12-26 block work v1",
 }
 """Contexts of the hash domains."""
 

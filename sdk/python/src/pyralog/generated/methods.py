@@ -33,6 +33,18 @@ class Methods(ABC):
         """Returns the status of a transaction once it is resolved, or after the timeout."""
         return self.call("pyralog_waitTransaction", [(codecs.TransactionId, transaction), (codecs.DurationMs, timeout), (codecs.WaitFor, wait_for)], codecs.TransactionStatus)
 
+    def confirmations(self, transaction: t.TransactionId) -> t.ConfirmationsView | None:
+        """Returns the confirmations of a transaction, if the best chain contains it."""
+        return self.call("pyralog_confirmations", [(codecs.TransactionId, transaction)], c.option(codecs.ConfirmationsView))
+
+    def mining_job(self) -> t.MiningJobView | None:
+        """Returns the block that miners should work on. Needs a node that runs with --mine."""
+        return self.call("pyralog_miningJob", [], c.option(codecs.MiningJobView))
+
+    def submit_nonce(self, seal_hash: t.Hash, nonce: t.WorkNonce) -> bool:
+        """Submits the nonce of a mined block."""
+        return self.call("pyralog_submitNonce", [(codecs.Hash, seal_hash), (codecs.WorkNonce, nonce)], c.boolean)
+
     def status(self) -> t.NodeStatus:
         """Returns the status of the node."""
         return self.call("pyralog_status", [], codecs.NodeStatus)

@@ -448,6 +448,28 @@ class ProposalContentRegisterStatement(TypedDict):
     register_statement: ProposalContentRegisterStatementFields
 
 
+@final
+class ConsensusParameter(TypedDict):
+    """Parameter of a consensus in a proposal."""
+
+    name: Name
+    value: ParameterValue
+
+
+@final
+class ProposalContentChangeConsensusFields(TypedDict):
+    height: Height
+    kind: Name
+    parameters: list[ConsensusParameter]
+
+
+@final
+class ProposalContentChangeConsensus(TypedDict):
+    """Changes the consensus from a height on."""
+
+    change_consensus: ProposalContentChangeConsensusFields
+
+
 ProposalContent: TypeAlias = (
     Literal["text"]
     | ProposalContentSetParameter
@@ -458,6 +480,7 @@ ProposalContent: TypeAlias = (
     | ProposalContentRemoveMember
     | ProposalContentReplaceMember
     | ProposalContentRegisterStatement
+    | ProposalContentChangeConsensus
 )
 """Change that a proposal makes. New variants are appended at the end."""
 
@@ -519,6 +542,7 @@ VoteKind: TypeAlias = (
     | Literal["prevote"]
     | Literal["precommit"]
     | Literal["proposal"]
+    | Literal["attestation"]
 )
 """Kind of a vote."""
 
@@ -579,9 +603,56 @@ class EvidenceDoubleProposal(TypedDict):
     double_proposal: EvidenceDoubleProposalFields
 
 
+Era: TypeAlias = int
+
+
+Epoch: TypeAlias = int
+
+
+@final
+class EpochCheckpoint(TypedDict):
+    """Last block of a branch before an epoch."""
+
+    epoch: Epoch
+    height: Height
+    block: BlockId
+
+
+@final
+class Link(TypedDict):
+    """Content of an attestation."""
+
+    era: Era
+    source: EpochCheckpoint
+    target: EpochCheckpoint
+
+
+@final
+class Attestation(TypedDict):
+    """A validator's signed vote for a link."""
+
+    link: Link
+    validator: Address
+    signature: Signature
+
+
+@final
+class EvidenceConflictingAttestationsFields(TypedDict):
+    first: Attestation
+    second: Attestation
+
+
+@final
+class EvidenceConflictingAttestations(TypedDict):
+    """Two attestations that are a double vote or a surround vote."""
+
+    conflicting_attestations: EvidenceConflictingAttestationsFields
+
+
 Evidence: TypeAlias = (
     EvidenceDoubleVote
     | EvidenceDoubleProposal
+    | EvidenceConflictingAttestations
 )
 """Self-contained proof that a validator equivocated; anyone can verify it at any time. New variants are appended at the end."""
 
@@ -1057,8 +1128,51 @@ StateRoot: TypeAlias = str
 ParametersHash: TypeAlias = str
 
 
-Seal: TypeAlias = Literal["empty"]
-"""Proof besides votes that a block is acceptable. Proof of work and proof of stake append their variants."""
+Target: TypeAlias = int
+"""Upper bound of a work hash, in Bitcoin's compact form (`nBits`): one byte of length, and the three leading bytes."""
+
+
+@final
+class RetargetBase(TypedDict):
+    """Block from which the difficulty adjustment measures time. A seal repeats it, so that the next target follows from the parent's header alone."""
+
+    height: Height
+    time: TimestampMs
+    target: Target
+
+
+WorkNonce: TypeAlias = int
+
+
+@final
+class WorkSeal(TypedDict):
+    """Proof of work of a block."""
+
+    target: Target
+    base: RetargetBase
+    nonce: WorkNonce
+
+
+@final
+class SealWork(TypedDict):
+    """Proof of work."""
+
+    work: WorkSeal
+
+
+@final
+class SealSlot(TypedDict):
+    """Signature of the proposer of a slot, over `Header::slot_sign_bytes`."""
+
+    slot: Signature
+
+
+Seal: TypeAlias = (
+    Literal["empty"]
+    | SealWork
+    | SealSlot
+)
+"""Proof besides votes that a block is acceptable. New variants are appended at the end."""
 
 
 @final
@@ -1160,9 +1274,6 @@ class BanView(TypedDict):
 Compute: TypeAlias = int
 
 
-WorkNonce: TypeAlias = int
-
-
 @final
 class TransactionBody(TypedDict):
     """Unsigned transaction: the content that the sender signs."""
@@ -1221,9 +1332,49 @@ class CertificateQuorum(TypedDict):
     quorum: CertificateQuorumFields
 
 
+@final
+class QuorumLink(TypedDict):
+    """Attestations of a quorum to one link (supermajority link)."""
+
+    link: Link
+    signers: Signers
+    signatures: list[Signature]
+
+
+@final
+class CertificateAttestedFields(TypedDict):
+    height: Height
+    value: BlockId
+    descendants: list[Header]
+    quorum: QuorumLink
+
+
+@final
+class CertificateAttested(TypedDict):
+    """Attestations of a quorum that finalize the block or one of its descendants."""
+
+    attested: CertificateAttestedFields
+
+
+@final
+class CertificateWorkFields(TypedDict):
+    height: Height
+    value: BlockId
+    descendants: list[Header]
+
+
+@final
+class CertificateWork(TypedDict):
+    """Mined blocks on top of the block."""
+
+    work: CertificateWorkFields
+
+
 Certificate: TypeAlias = (
     CertificateSolo
     | CertificateQuorum
+    | CertificateAttested
+    | CertificateWork
 )
 """Proof that a block is final. New variants are appended at the end."""
 
@@ -1603,6 +1754,15 @@ class CompactLightBlock(TypedDict):
     next_validators: ValidatorSetDiff
 
 
+@final
+class ConfirmationsView(TypedDict):
+    """The block of the best chain that contains a transaction."""
+
+    height: Height
+    confirmations: BlockCount
+    is_final: bool
+
+
 Cursor: TypeAlias = str
 
 
@@ -1697,6 +1857,9 @@ class GenesisView(TypedDict):
     document: str
 
 
+HashCount: TypeAlias = int
+
+
 @final
 class Peaks(TypedDict):
     """Length of a list, and the roots of the perfect trees that it consists of (the peaks), largest first."""
@@ -1754,6 +1917,16 @@ class Limits(TypedDict):
 
 
 @final
+class MiningJobView(TypedDict):
+    """A block that needs a nonce."""
+
+    height: Height
+    seal_hash: Hash
+    target: Hash
+    difficulty: HashCount
+
+
+@final
 class NamespaceState(TypedDict):
     """State of a namespace; created by the first write."""
 
@@ -1776,6 +1949,8 @@ class NodeStatus(TypedDict):
     chain_id: str
     genesis: GenesisHash
     consensus: str
+    finality: str
+    head_height: Height
     height: Height
     block: BlockId
     time: TimestampMs

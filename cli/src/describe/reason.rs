@@ -106,6 +106,8 @@ fn remedy(reason: &str) -> Option<&'static str> {
             "use the key of a ceremony: `pyralog-zk ceremony --help`"
         }
         "wrong_statement_kind" => "`pyralog query statements` shows the kinds",
+        "unsupported_consensus" => "propose another kind",
+        "consensus_change_scheduled" | "consensus_change_too_soon" => "propose a later height",
         "invalid_period" => "pass another time, such as 1d",
         "limits_too_low" => "`pyralog gov parameters` shows the limits",
         "unknown_rollup" | "unknown_auction" => "check the name and the network",

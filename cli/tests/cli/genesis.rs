@@ -268,9 +268,14 @@ fn invalid_arguments_are_reported() {
             "in the chain id; use a-z, 0-9 and '-'",
         ),
         (
-            "new --chain-id abc --consensus pow",
+            "new --chain-id abc --consensus paxos",
             2,
-            "[possible values: solo, pbft, tendermint]",
+            "[possible values: solo, pbft, tendermint, ",
+        ),
+        (
+            "new --chain-id abc --consensus pow --membership stake",
+            2,
+            "--membership: the consensus 'pow' has no validators",
         ),
         (
             "new --chain-id abc --time 2026-02-30T00:00:00Z",

@@ -353,7 +353,7 @@ fn replication_waits_until_definitions_are_equal_again() {
     sites.sql(0, add_column);
     sites.sql(0, "UPDATE products SET color = 'blue' WHERE id = 1");
     sites.sql(1, "INSERT INTO products VALUES (3, 'c', 3)");
-    sites.wait_for_log("the sites differ in their replicated tables");
+    sites.wait_for_log("schema mismatch");
     sites.sql(1, add_column);
     assert_eq!(
         sites.converged(ALL_PRODUCTS),

@@ -91,7 +91,9 @@ fn defaults_of_every_consensus_kind_are_valid() {
     for kind in ConsensusKind::ALL {
         let mut parts = parts();
         parts.consensus = Consensus::with_defaults(kind);
-        parts.validators.truncate(1);
+        parts
+            .validators
+            .truncate(usize::from(kind != ConsensusKind::Pow));
         assert_eq!(Genesis::new(parts).unwrap().consensus().kind(), kind);
     }
 }

@@ -1,7 +1,9 @@
 //! Tests that the crate reads the documents that it writes.
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
-use pyralog_genesis::{Consensus, ConsensusKind, Genesis, Parameters, ValidatorName};
+use pyralog_genesis::{
+    Consensus, ConsensusKind, Genesis, GenesisValidator, Parameters, ValidatorName,
+};
 use pyralog_primitives::{Amount, TimestampMs};
 
 use crate::support::{address, chain_id, parse, possession, secret, validator, validator_toml};
@@ -15,15 +17,21 @@ fn new_text(consensus: ConsensusKind) -> String {
     })
 }
 
+/// Returns one validator, or none for proof of work.
+fn validators_for(kind: ConsensusKind) -> Vec<GenesisValidator> {
+    let alice = validator("dev-local", "alice", 1, Amount::from_tokens(3));
+    Vec::from_iter((kind != ConsensusKind::Pow).then_some(alice))
+}
+
 #[test]
 fn new_document_with_validator_is_genesis_with_defaults() {
     for kind in ConsensusKind::ALL {
         let balance: Amount = "12.000000001".parse().unwrap();
-        let alice = validator("dev-local", "alice", 1, Amount::from_tokens(3));
+        let validators = validators_for(kind);
         let text = [
             new_text(kind),
             account_entry(&address(9), balance),
-            validator_toml(&alice),
+            validators.iter().map(validator_toml).collect(),
         ]
         .concat();
         let genesis = parse(&text);
@@ -32,7 +40,7 @@ fn new_document_with_validator_is_genesis_with_defaults() {
         assert_eq!(*genesis.consensus(), Consensus::with_defaults(kind));
         assert_eq!(*genesis.parameters(), Parameters::default());
         assert_eq!(genesis.accounts()[&address(9)], balance);
-        assert_eq!(genesis.validators(), [alice]);
+        assert_eq!(genesis.validators(), validators);
     }
 }
 
@@ -49,8 +57,8 @@ fn new_document_lacks_only_a_validator() {
 #[test]
 fn defaults_in_comments_match_defaults() {
     for kind in ConsensusKind::ALL {
-        let alice = validator_toml(&validator("dev-local", "alice", 1, Amount::from_tokens(3)));
-        let text = new_text(kind) + &alice;
+        let mut text = new_text(kind);
+        text.extend(validators_for(kind).iter().map(validator_toml));
         // Uncomments every `# key = value`.
         let uncomment = |line: &str| match line.strip_prefix("# ") {
             Some(rest) if rest.contains(" = ") && !rest.contains("bootstrap") => rest.to_owned(),

@@ -3,12 +3,13 @@
 
 use pyralog_consensus::{Message, Position, Record, Statement};
 use pyralog_disk::MemoryDisk;
+use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_guard::{Guard, SigningRoot};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::vote::VoteKind;
-use pyralog_primitives::{BlockId, GenesisHash, Height};
+use pyralog_primitives::{BlockId, Height};
 use pyralog_wal::{Salt, Wal};
 
 /// An entry of a log.
@@ -61,7 +62,10 @@ pub(crate) fn durable_entries(disks: &[MemoryDisk; 3], height: Height) -> Vec<En
 
 /// Panics unless a signed message is durable in the log and in the guard, and the block of
 /// a precommit or of a new proposal is durable too.
-pub(crate) fn check_durable(disks: &[MemoryDisk; 3], genesis: GenesisHash, message: &Message) {
+pub(crate) fn check_durable(disks: &[MemoryDisk; 3], genesis: &Genesis, message: &Message) {
+    // A Raft follower acknowledges the leader's proposal: there are no prevotes to log.
+    let has_prevotes = genesis.consensus().kind() != ConsensusKind::Raft;
+    let genesis = genesis.hash();
     let Some((validator, statement)) = message.statement() else {
         return;
     };
@@ -102,6 +106,7 @@ pub(crate) fn check_durable(disks: &[MemoryDisk; 3], genesis: GenesisHash, messa
         round,
         value: Some(value),
     } = statement
+        && has_prevotes
     {
         let is_prepared = |entry: &Entry| match entry {
             Entry::Record(Record::Prepared(proof)) => (proof.round, proof.value) == (round, value),

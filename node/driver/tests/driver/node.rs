@@ -243,7 +243,7 @@ impl<E: Engine> Node<E> {
         if let NetworkMessage::Consensus(message) = message
             && message.sender() == Some(own)
         {
-            check_durable(&self.disks, self.genesis.hash(), message);
+            check_durable(&self.disks, &self.genesis, message);
         }
     }
 

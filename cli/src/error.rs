@@ -158,8 +158,8 @@ pub(crate) enum CliError {
         problem: ServerUrlError,
     },
     #[error(
-        "cannot connect to {url}: {source}; start a node, or a server with `pyralog db serve DIR`, or \
-         select another one with --url"
+        "cannot connect to {url}: {source}; start a node with database.enabled=true, or a server with \
+         `pyralog db serve DIR`. To select another one, pass --url, or check PGHOST and PGPORT"
     )]
     Connect { url: ServerUrl, source: io::Error },
     #[error("login to {url} failed: {message}")]

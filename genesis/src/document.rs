@@ -11,6 +11,7 @@ use crate::encoding::FORMAT;
 use crate::limits::{Limit, PARAMETER_LIMITS};
 use crate::membership::MembershipKind;
 use crate::names::{ChainId, ValidatorName};
+use crate::quantity::Unit;
 use crate::time::format_time;
 
 /// Required settings of a new network.
@@ -85,11 +86,12 @@ fn write_limits(text: &mut String, limits: &[Limit]) {
             ..
         } = limit;
         let (min, max, default) = (limit.min(), limit.max(), limit.default().to_toml());
-        write!(
-            text,
-            "\n# {about}.\n# From {min} to {max}.\n# {key} = {default}\n"
-        )
-        .expect("a string accepts every text");
+        let range = match limit.unit {
+            Unit::Choice(names) => format!("One of: {}", names.join(", ")),
+            _ => format!("From {min} to {max}"),
+        };
+        write!(text, "\n# {about}.\n# {range}.\n# {key} = {default}\n")
+            .expect("a string accepts every text");
     }
 }
 

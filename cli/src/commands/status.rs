@@ -73,7 +73,7 @@ fn status_text(node: &NodeClient, status: &NodeStatus) -> String {
     };
     let height = match status.head_height.since(status.height) {
         Some(count) if count.get() > 0 => {
-            format!("{}, and {count} more that are not final", status.height)
+            format!("{}; blocks that are not final yet: {count}", status.height)
         }
         _ => status.height.to_string(),
     };

@@ -68,7 +68,7 @@ pub enum OpenError {
     },
     /// The store belongs to another network or cluster.
     #[error(
-        "{} contains the data of {id_name} {found}; expected {id_name} {expected}",
+        "{} contains the data of {id_name} {found}; expected {id_name} {expected}; use another directory, or move this one away",
         dir.display()
     )]
     WrongId {

@@ -310,7 +310,7 @@ boot = "b""#;
             ("boot = \"b\"\n", "", "missing field"),
             ("\"net\"", "\"other\"", "it belongs to the network other"),
             ("\"net\"", "\"../net\"", "invalid network name"),
-            ("\"pbft\"", "\"raft\"", "unknown consensus engine"),
+            ("\"pbft\"", "\"paxos\"", "unknown consensus engine"),
             ("validator-1", "validator-2", "unexpected node"),
             ("validator-1", "full-0", "unexpected node"),
             ("validator-0", "full-0", "number of nodes: 3"),

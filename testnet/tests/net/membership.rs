@@ -469,7 +469,8 @@ async fn upgrade(nodes: &mut Vec<Node>) {
 /// Syncs a new node across all changes, and checks its tables and proofs.
 async fn sync_and_prove(document: &str, nodes: &[Node]) {
     let parameters = nodes[0].cli("gov parameters");
-    let height = parameters.split_whitespace().last().unwrap();
+    let (_, upgrade) = parameters.split_once(" from height ").unwrap();
+    let height = upgrade.split_whitespace().next().unwrap();
     let mut node = Node::start(document, None, nodes, &["database.enabled=true"]).await;
     eventually("it syncs up to the upgrade", async || {
         node.process.exit_status()

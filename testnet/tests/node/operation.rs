@@ -180,8 +180,10 @@ async fn startup_errors_are_specific() {
 }
 
 #[tokio::test]
-async fn killed_single_validator_recovers_with_every_engine() {
-    for engine in ConsensusKind::ALL {
+async fn killed_single_validator_recovers_with_every_voting_engine() {
+    use ConsensusKind::{Pbft, Raft, Solo, Tendermint};
+    // The other kinds need miners, a membership or zones; the tests of networks restart those.
+    for engine in [Solo, Pbft, Tendermint, Raft] {
         let sandbox = Sandbox::new();
         let genesis = document("my-net", TimestampMs::new(1_700_000_000_000), engine);
         let command = command(&sandbox, &genesis);

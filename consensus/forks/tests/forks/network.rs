@@ -73,7 +73,7 @@ pub(crate) struct Network {
     now: u64,
     random: Random,
     /// Links that have justified a checkpoint at any process.
-    links: Vec<QuorumLink>,
+    pub(crate) links: Vec<QuorumLink>,
     attestations: BTreeMap<Address, Vec<Link>>,
     pub(crate) evidence: Vec<Evidence>,
     /// Number of times that a head was replaced by a block of another branch.
@@ -361,6 +361,14 @@ impl Network {
         {
             self.finalize(index, block, certificate);
         }
+    }
+
+    /// Returns the effects of an input, and does not apply them.
+    pub(crate) fn effects_of(&mut self, index: usize, input: Input<usize>) -> Vec<Effect<usize>> {
+        let (now, mut effects) = (self.clock(index), Vec::new());
+        let engine = self.processes[index].engine.as_mut().unwrap();
+        engine.step(now, input, &mut effects);
+        effects
     }
 
     fn apply_all(&mut self, index: usize, effects: Vec<Effect<usize>>) {

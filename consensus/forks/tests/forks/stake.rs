@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pyralog_consensus::verify_certificate;
-use pyralog_forks::{Input, Message, slot_proposer};
+use pyralog_forks::{Effect, Input, Message, Violation, slot_proposer};
 use pyralog_genesis::{ConsensusKind, Slots};
 use pyralog_primitives::block::{Header, Seal};
 use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
 use pyralog_primitives::finality::FinalityRule;
-use pyralog_primitives::{DurationMs, Height, TimestampMs};
+use pyralog_primitives::{DurationMs, Epoch, Height, TimestampMs};
 
 use crate::fixtures::{GENESIS, HashVerifier, Random, START, block, key, sign, validators};
 use crate::network::{Fault, Network};
@@ -248,4 +248,24 @@ fn headers_of_one_validator_do_not_stop_a_fallback() {
         .iter()
         .filter(|(block, _)| block.header.seal.is_work());
     assert!(mined.count() > 10);
+}
+
+#[test]
+fn link_with_the_signatures_of_another_one_is_a_violation() {
+    let mut network = Network::new(fast(ConsensusKind::Pos, &[]), &[1; 4], 0, 0);
+    network.run_until(20_000);
+    let mut forged = network.links.last().unwrap().clone();
+    forged.link.target.epoch = Epoch::new(forged.link.target.epoch.get() + 1);
+    let status = Message::Status {
+        final_height: Height::new(0),
+        head: Box::new(network.chain(1).last().unwrap().0.header.clone()),
+        justified: Some(Box::new(forged)),
+    };
+    let effects = network.effects_of(1, Input::Message(0, status));
+    assert!(
+        effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::Penalize(0, Violation::Link(_)))),
+        "{effects:?}"
+    );
 }

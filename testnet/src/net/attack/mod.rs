@@ -274,7 +274,12 @@ impl Net {
             strength,
         };
         let mut report = AttackReport::default();
-        for &attack in attacks {
+        // Raft tolerates no malicious validator.
+        let is_raft = self.consensus() == pyralog_genesis::ConsensusKind::Raft;
+        for &attack in attacks
+            .iter()
+            .filter(|attack| !is_raft || **attack != Attack::LongProposals)
+        {
             let before = watch.measure_baseline().await;
             let done = attacks::run(attack, &targets, &watch).await;
             let outcome = watch.check_nodes(attack, &before, done).await;

@@ -9,7 +9,10 @@ use pyralog_primitives::state::{
 };
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
-use pyralog_primitives::{Address, Amount, DurationMs, Hash, Height, LeafIndex, TimestampMs};
+use pyralog_primitives::{
+    Address, Amount, DurationMs, Hash, Height, LeafIndex, TimestampMs, TransactionId,
+};
+use pyralog_sql::shared::CatalogCache;
 
 use crate::action_error::{ActionError, ActionFailure};
 use crate::events;
@@ -29,6 +32,10 @@ pub(crate) struct ActionExecutor<'a, R> {
     pub(crate) height: Height,
     pub(crate) time: TimestampMs,
     pub(crate) fee_max: Amount,
+    pub(crate) transaction: TransactionId,
+    /// Compute that the transaction has left. Actions whose cost depends on the state subtract from it.
+    pub(crate) compute_left: u64,
+    pub(crate) catalogs: &'a mut CatalogCache,
 }
 
 impl<R: StateReader> ActionExecutor<'_, R> {
@@ -69,6 +76,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 self.with_membership(|executor, sender| executor.report_attack(sender, evidence))
             }
             Action::Abci { .. } => self.accept_abci_transaction(),
+            Action::Sql { database, command } => self.run_sql(database, command),
         }
     }
 
@@ -165,7 +173,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
     }
 
     /// Runs a function that may change any account, including that of the sender.
-    fn with_membership<T>(
+    pub(crate) fn with_membership<T>(
         &mut self,
         run: impl FnOnce(&mut MembershipExecutor<'_, R>, Address) -> Result<T, ActionFailure<R::Error>>,
     ) -> Result<T, ActionFailure<R::Error>> {
@@ -181,7 +189,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
     }
 
     /// Charges the state deposit for a key that is about to be written, if the key is new.
-    fn charge_if_new(&mut self, key: &StateKey) -> Result<(), ActionFailure<R::Error>> {
+    pub(crate) fn charge_if_new(&mut self, key: &StateKey) -> Result<(), ActionFailure<R::Error>> {
         let deposit = self.rules.config.state_deposit();
         if deposit > Amount::ZERO && self.state.get(key)?.is_none() {
             self.with_membership(|executor, sender| executor.charge_deposit(sender, deposit))?;

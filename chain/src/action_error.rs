@@ -225,6 +225,26 @@ action_errors! {
         "another change of the consensus is scheduled; wait for its height",
     95 ConsensusChangeTooSoon "consensus_change_too_soon"
         "the consensus can change only more than 128 blocks after the proposal is executed",
+    96 UnknownDatabase "unknown_database"
+        "the shared database does not exist",
+    97 DatabaseExists "database_exists"
+        "a shared database with this name already exists",
+    98 InvalidSqlCommand "invalid_sql_command"
+        "the SQL command is malformed, or has a value or statement that the schema does not accept",
+    99 SqlConflict "sql_conflict"
+        "rows or definitions have changed since the command read them; retry the SQL transaction",
+    100 SqlPermissionDenied "sql_permission_denied"
+        "the sender is not a member of the database, or lacks a privilege",
+    101 NotNullViolation "not_null_violation"
+        "a row has NULL in a column that is NOT NULL",
+    102 CheckViolation "check_violation"
+        "a row violates a CHECK constraint",
+    103 UniqueViolation "unique_violation"
+        "a row violates a unique constraint",
+    104 ForeignKeyViolation "foreign_key_violation"
+        "a row violates a foreign key",
+    105 SqlLimitExceeded "sql_limit_exceeded"
+        "a key, a row, the schema or the number of changes exceeds a limit of shared databases",
 }
 
 impl ActionError {

@@ -47,7 +47,7 @@ const HASHED_BYTE_COST: u64 = 4;
 /// Base cost of a transaction, before its first action.
 pub const TRANSACTION_COMPUTE: Compute = Compute::new(TRANSACTION_COST);
 
-/// Returns the cost of an action. It is known before execution.
+/// Returns the cost of an action that is known before execution. Only SQL commands cost more.
 pub fn action_compute(action: &Action) -> Compute {
     let stored = |bytes: usize| STORED_BYTE_COST * bytes as u64;
     Compute::new(match action {
@@ -96,6 +96,7 @@ pub fn action_compute(action: &Action) -> Compute {
         | Action::ReportEvidence { .. }
         | Action::ReportLightClientAttack { .. } => MEMBERSHIP_COST,
         Action::Abci { transaction } => WRITE_COST + stored(transaction.len()),
+        Action::Sql { command, .. } => WRITE_COST + stored(command.len()),
     })
 }
 
@@ -133,7 +134,7 @@ pub(crate) fn compute_min(body: &TransactionBody) -> Compute {
     }
 }
 
-/// Returns the cost of a transaction with these actions. It is known before execution.
+/// Returns the cost of a transaction with these actions that is known before execution.
 pub fn transaction_compute<'a>(actions: impl IntoIterator<Item = &'a Action>) -> Compute {
     let actions = actions
         .into_iter()

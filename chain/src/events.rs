@@ -11,11 +11,13 @@ use pyralog_primitives::zk::{ShieldedKind, StatementId};
 use pyralog_primitives::{
     Address, Amount, Hash, LeafCount, LeafIndex, ProposalId, RollupAccountId,
 };
+use pyralog_sql::shared::Outcome;
 
 const ACCOUNT: Name = Name::from_static("account");
 const AMOUNT: Name = Name::from_static("amount");
 const AUCTION: Name = Name::from_static("auction");
 const COUNT: Name = Name::from_static("count");
+const DATABASE: Name = Name::from_static("database");
 const DIGEST: Name = Name::from_static("digest");
 const FROM: Name = Name::from_static("from");
 const INDEX: Name = Name::from_static("index");
@@ -24,6 +26,7 @@ const KEEPER: Name = Name::from_static("keeper");
 const KEY: Name = Name::from_static("key");
 const LOG: Name = Name::from_static("log");
 const NAMESPACE: Name = Name::from_static("namespace");
+const NEEDED: Name = Name::from_static("needed");
 const OWNER: Name = Name::from_static("owner");
 const OPTION: Name = Name::from_static("option");
 const PROPOSAL: Name = Name::from_static("proposal");
@@ -84,6 +87,18 @@ pub(crate) fn notarize(digest: Hash) -> Event {
 
 pub(crate) fn abci(from: Address) -> Event {
     event(Name::from_static("abci"), vec![attribute(FROM, &from)])
+}
+
+pub(crate) fn sql(database: &Name, from: Address, outcome: Outcome) -> Event {
+    let mut attributes = vec![attribute(DATABASE, database), attribute(FROM, &from)];
+    let name = match outcome {
+        Outcome::Committed => Name::from_static("sql_commit"),
+        Outcome::Voted { count, needed } => {
+            attributes.extend([attribute(COUNT, &count), attribute(NEEDED, &needed)]);
+            Name::from_static("sql_vote")
+        }
+    };
+    event(name, attributes)
 }
 
 /// Returns the event of an action that concerns a validator, and may move tokens.

@@ -27,6 +27,7 @@ use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, Height, Nonce, PublicKey, TimestampMs, TransactionId,
 };
+use pyralog_sql::shared::CatalogCache;
 
 use crate::action::ActionExecutor;
 use crate::action_error::{ActionError, ActionFailure};
@@ -103,6 +104,7 @@ pub struct Execution<'a, R> {
     other_bytes: usize,
     /// Number of transactions by sender, if a rate limit replaces the base fee.
     sent_counts: BTreeMap<Address, u64>,
+    catalogs: CatalogCache,
 }
 
 impl<'a, R: StateReader> Execution<'a, R> {
@@ -129,6 +131,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
                 0
             },
             sent_counts: BTreeMap::new(),
+            catalogs: CatalogCache::default(),
         })
     }
 
@@ -164,7 +167,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
         let mut account = before;
         let unreserved = expect_within_supply(before.balance.checked_sub(body.sender_fee_max()));
         account.balance = unreserved;
-        let (compute_used, outcome) = self.run(body, sender, &mut account)?;
+        let (compute_used, outcome) = self.run(candidate, sender, &mut account)?;
         let is_free = self.rules.config.free_transactions_per_block().is_some();
         let base_fee = if is_free {
             Amount::ZERO
@@ -252,7 +255,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
     /// Runs the actions until one fails. Returns the compute used.
     fn run(
         &mut self,
-        body: &TransactionBody,
+        ExecutableTransaction { body, id, .. }: ExecutableTransaction<'_>,
         sender: Address,
         account: &mut AccountState,
     ) -> Result<(Compute, Outcome), StateError<R::Error>> {
@@ -265,6 +268,9 @@ impl<'a, R: StateReader> Execution<'a, R> {
             height: self.context.height,
             time: self.context.time,
             fee_max: body.fee_max,
+            transaction: id,
+            compute_left: 0,
+            catalogs: &mut self.catalogs,
         };
         let mut used = TRANSACTION_COMPUTE.get();
         let mut events: Vec<Event> = Vec::with_capacity(body.actions.len());
@@ -274,8 +280,10 @@ impl<'a, R: StateReader> Execution<'a, R> {
                 used = body.compute_max.get();
                 ActionFailure::Action(ActionError::ComputeExceeded)
             } else {
-                used = next;
-                match actions.run(action) {
+                actions.compute_left = body.compute_max.get() - next;
+                let result = actions.run(action);
+                used = body.compute_max.get() - actions.compute_left;
+                match result {
                     Ok(event) => {
                         events.push(event);
                         continue;

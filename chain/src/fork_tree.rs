@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use pyralog_genesis::Parameters;
 use pyralog_primitives::block::{Block, Seal};
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height};
 
@@ -411,5 +411,25 @@ impl<R: StateReader> StateReader for LayeredState<'_, R> {
             }
         }
         self.durable.get(key)
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), R::Error> {
+        scan_layers(&self.layers, self.durable, range, visit)
+    }
+}
+
+fn scan_layers<R: StateReader>(
+    layers: &[&WriteSet],
+    durable: &R,
+    range: RowRange<'_>,
+    visit: VisitRow<'_>,
+) -> Result<(), R::Error> {
+    match layers.split_first() {
+        Some((top, below)) => top.scan_rows_over(
+            range,
+            |visit| scan_layers(below, durable, range, visit),
+            visit,
+        ),
+        None => durable.scan_rows(range, visit),
     }
 }

@@ -31,6 +31,7 @@ mod proposal;
 pub mod rollup;
 mod rules;
 pub mod shielded;
+mod sql;
 mod statements;
 pub mod storage;
 mod tip;

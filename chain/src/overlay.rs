@@ -2,7 +2,7 @@
 
 use pyralog_primitives::Address;
 use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::state::{AccountState, StateKey};
+use pyralog_primitives::state::{AccountState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 
 use crate::write_size::change_bytes;
@@ -15,6 +15,9 @@ pub trait StateReader {
 
     /// Returns the value of a key.
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Self::Error>;
+
+    /// Passes rows of a shared database to `visit`, until it breaks.
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Self::Error>;
 }
 
 impl<R: StateReader + ?Sized> StateReader for &R {
@@ -22,6 +25,10 @@ impl<R: StateReader + ?Sized> StateReader for &R {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, R::Error> {
         (**self).get(key)
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), R::Error> {
+        (**self).scan_rows(range, visit)
     }
 }
 
@@ -74,6 +81,17 @@ impl<R: StateReader> Overlay<R> {
             Some(written) => Ok(written.cloned()),
             None => self.base.get(key).map_err(StateError::Read),
         }
+    }
+
+    pub(crate) fn scan_rows(
+        &self,
+        range: RowRange<'_>,
+        visit: VisitRow<'_>,
+    ) -> Result<(), StateError<R::Error>> {
+        let scan_base = |visit: VisitRow<'_>| self.base.scan_rows(range, visit);
+        self.writes
+            .scan_rows_over(range, scan_base, visit)
+            .map_err(StateError::Read)
     }
 
     /// Reads and decodes a value.

@@ -16,7 +16,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::Hash;
 use pyralog_primitives::codec::{Bytes, Canonical, List};
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::zk::{Groth16Proof, ProofWithInputs, Relation, StatementId};
 use pyralog_zk::groth16::{
@@ -308,5 +308,9 @@ impl StateReader for WrittenValues<'_> {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Infallible> {
         Ok(self.0.get(key).flatten().cloned())
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Infallible> {
+        self.0.scan_rows_over(range, |_| Ok(()), visit)
     }
 }

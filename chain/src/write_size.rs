@@ -21,6 +21,7 @@ use pyralog_primitives::transaction::TRANSACTION_BYTES_MAX;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{ByteCount, Hash};
+use pyralog_sql::shared::{CHANGE_BYTES_MAX, CHANGE_COUNT_MAX};
 
 use crate::membership::{
     CANDIDATE_COUNT_MAX, DelegatorState, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,
@@ -91,6 +92,10 @@ const _: () = {
     let sender = CHANGE_OVERHEAD + AccountState::ENCODED_BYTES_MAX + RECEIPT_OVERHEAD;
     let transaction = sender + ACTION_COUNT_MAX * append + TRANSACTION_BYTES_MAX;
     assert!(missed_blocks + evidence + transaction <= BLOCK_WRITE_MAX / 2);
+    // Deposits also change the economy.
+    let key = CHANGE_OVERHEAD + NAME_BYTES_MAX + KEY_BYTES_MAX;
+    let sql = sender + (CHANGE_COUNT_MAX + 2) * key + CHANGE_BYTES_MAX + EVENT_BYTES;
+    assert!(missed_blocks + evidence + sql <= BLOCK_WRITE_MAX / 2);
 };
 
 // The reserve covers the end of a block. Its beginning, which jails and slashes, writes less.

@@ -36,7 +36,7 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    fn home(&self) -> Result<PathBuf, CliError> {
+    pub(crate) fn home(&self) -> Result<PathBuf, CliError> {
         home_directory(self.global.home.as_ref(), std::env::var_os).ok_or(CliError::NoHome)
     }
 
@@ -106,9 +106,10 @@ impl Context<'_> {
             }
         };
         // The user of the operating system is seldom one of the database.
-        let user = std::env::var("PGUSER").ok().filter(|user| !user.is_empty());
+        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         Ok(ServerUrl {
-            user: user.unwrap_or_else(|| SUPERUSER.to_owned()),
+            user: variable("PGUSER").unwrap_or_else(|| SUPERUSER.to_owned()),
+            database: variable("PGDATABASE").unwrap_or_else(|| url.database.clone()),
             ..url
         })
     }

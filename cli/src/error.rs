@@ -46,6 +46,20 @@ pub(crate) enum CliError {
     InvalidTime(Problem),
     #[error("--membership: {}", Problem::WorkWithValidators)]
     MembershipWithWork,
+    #[error(
+        "a proof of a shared table shows the current row with all public columns; remove --columns, --version and --history"
+    )]
+    SharedProofOptions,
+    #[error("the primary key of {table} has {count} columns; pass a value for each")]
+    KeyLength { table: String, count: usize },
+    #[error("the name '{0}' is too long for the name of its account key; use a shorter one")]
+    LongMemberName(String),
+    #[error("{} is for the network '{found}', or has an invalid peer address; check the chain id, or run `pyralog network join` again", file.display())]
+    MemberOfOtherNetwork { file: PathBuf, found: String },
+    #[error("{} does not contain a cursor; delete it, and pass --from", .0.display())]
+    InvalidCursorFile(PathBuf),
+    #[error("unexpected response of the SQL server; use the same version of both programs")]
+    UnexpectedSqlResponse,
 
     // Input and output.
     #[error(transparent)]

@@ -25,6 +25,11 @@ impl CommandError for CliError {
             | Self::MemberOfCluster { .. }
             | Self::GossipCounter(_)
             | Self::MembershipWithWork
+            | Self::SharedProofOptions
+            | Self::KeyLength { .. }
+            | Self::LongMemberName(_)
+            | Self::MemberOfOtherNetwork { .. }
+            | Self::InvalidCursorFile(_)
             | Self::InvalidTime(_) => Exit::Usage,
             Self::Access(error) if error.is_usage() => Exit::Usage,
             Self::GuardInUse { .. }
@@ -45,6 +50,7 @@ impl CommandError for CliError {
             Self::CopyDatabase(problem) => exit_of_copy(problem),
             Self::InvalidNodeUrl { origin, .. } => exit_of_origin(origin),
             Self::NoEndpointFile { .. }
+            | Self::UnexpectedSqlResponse
             | Self::Connect { .. }
             | Self::Authority { .. }
             | Self::NotMonitored(_)

@@ -39,6 +39,11 @@ pub(crate) enum ProofFileError {
         file: String,
         problem: RowProofError,
     },
+    #[error("invalid proof in {file}: {problem}. {}", Step::Claim.trust_advice())]
+    InvalidSharedRow {
+        file: String,
+        problem: pyralog_sql::shared::SharedProofError,
+    },
     #[error(
         "invalid range proof in {file}: it is forged, or was made with another key. {}",
         Step::Claim.trust_advice()
@@ -162,7 +167,9 @@ impl ProofFileError {
                 Step::File
             }
             Self::Invalid { step, .. } => *step,
-            Self::InvalidRow { .. } | Self::InvalidRange { .. } => Step::Claim,
+            Self::InvalidRow { .. } | Self::InvalidSharedRow { .. } | Self::InvalidRange { .. } => {
+                Step::Claim
+            }
             Self::InvalidTimestamp { .. } => Step::Timestamp,
             Self::InvalidTlogProof { .. } => Step::Witnesses,
         }

@@ -14,6 +14,7 @@ const LIMITS: Limits = Limits {
     memory_bytes: 8 << 20,
     value_bytes: 1 << 20,
     pool: None,
+    total_work: None,
 };
 /// Statements of an input that are executed.
 const STATEMENT_COUNT_MAX: usize = 32;

@@ -38,6 +38,7 @@ upgrade needed.
 Signals: SIGINT and SIGTERM shut down gracefully, a second one at once; SIGHUP
 reloads the log filter."
 )]
+#[command(group = clap::ArgGroup::new("keys").multiple(true))]
 pub struct Args {
     /// Start or continue a development network with a single validator; its keys and
     /// funds are publicly known
@@ -56,10 +57,13 @@ pub struct Args {
     )]
     pub(crate) home: Option<PathBuf>,
     /// Validate with this key from HOME/keys
-    #[arg(long, value_name = "NAME", conflicts_with = "dev")]
+    #[arg(long, value_name = "NAME", conflicts_with = "dev", group = "keys")]
     pub(crate) validator_key: Option<String>,
-    /// Read the password of the validator key from the first line of FILE
-    #[arg(long, value_name = "FILE", requires = "validator_key")]
+    /// Sign the commits of shared databases with this key from HOME/keys
+    #[arg(long, value_name = "NAME", group = "keys")]
+    pub(crate) account_key: Option<String>,
+    /// Read the password of the keys from the first line of FILE
+    #[arg(long, value_name = "FILE", requires = "keys")]
     pub(crate) password_file: Option<PathBuf>,
     /// Run one validator on several machines: the leader signs, and another member takes over if it fails. DIR is
     /// a member directory from `pyralog cluster create`

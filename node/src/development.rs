@@ -25,6 +25,11 @@ pub(crate) fn keeper_key() -> SecretKey {
     key(DEVELOPMENT_ACCOUNT_COUNT - 1)
 }
 
+/// Returns the key that signs the commits of shared databases.
+pub(crate) fn account_key() -> SecretKey {
+    key(DEVELOPMENT_ACCOUNT_COUNT - 2)
+}
+
 /// Returns the funded accounts with their initial balances, `dev-0` first.
 pub(crate) fn accounts() -> impl Iterator<Item = (String, Address, Amount)> {
     let account = |index| {

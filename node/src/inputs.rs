@@ -33,6 +33,8 @@ pub(crate) struct ChainSpec {
     pub(crate) skipped_upgrade: Option<Height>,
     /// `None` if the node does not mine.
     pub(crate) mining: Option<MinerSettings>,
+    /// Key that signs the commits of shared databases.
+    pub(crate) account_key: Option<SecretKey>,
 }
 
 impl ChainSpec {
@@ -48,6 +50,7 @@ impl ChainSpec {
                 genesis_document: document,
                 genesis,
                 skipped_upgrade: args.skip_upgrade,
+                account_key: None,
                 mining: args
                     .mine
                     .zip(args.mine_to)
@@ -152,6 +155,15 @@ pub(crate) fn validator_key(
         given,
         validators: lines.collect::<Vec<_>>().join("\n"),
     })
+}
+
+/// Returns the key for shared databases, if the node has one.
+pub(crate) fn account_key(args: &Args, home: &Home) -> Result<Option<SecretKey>, NodeError> {
+    let Some(name) = &args.account_key else {
+        return Ok(args.dev.then(development::account_key));
+    };
+    let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
+    unlock(&home.key(name), password).map(Some)
 }
 
 fn unlock(path: &Path, password_file: &Path) -> Result<SecretKey, NodeError> {

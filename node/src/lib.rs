@@ -32,6 +32,7 @@ mod progress;
 mod roles;
 mod rpc;
 mod run;
+mod shared_chain;
 mod shutdown;
 mod sql_metrics;
 mod sync_status;

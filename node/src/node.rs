@@ -45,6 +45,7 @@ use crate::inputs::ChainSpec;
 use crate::peers;
 use crate::pool::{self, Pool, PoolHandle};
 use crate::rpc::{self, AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget};
+use crate::shared_chain::NodeChain;
 use crate::sync_status::SyncStatus;
 use crate::threads::{JoinOnDrop, NamedThread, spawn};
 use crate::tx_gossip;
@@ -91,7 +92,7 @@ impl Node {
         reason = "the order of the steps matters, and reads best in one place"
     )]
     pub(crate) async fn start(
-        network: ChainSpec,
+        mut network: ChainSpec,
         consensus: ConsensusMode,
         home: &Home,
         (settings, files): (Settings, FileLimits),
@@ -172,6 +173,16 @@ impl Node {
                 (None, None)
             }
         };
+        if let Some(server) = &sql_server {
+            server.database().set_chain(Arc::new(NodeChain {
+                store: Arc::clone(&shared.store),
+                feed: Arc::clone(&shared.feed),
+                pool: shared.pool.clone(),
+                is_disk_low: Arc::clone(&shared.is_disk_low),
+                key: network.account_key.take(),
+                nonces: tokio::sync::Mutex::default(),
+            }));
+        }
         let peers = swarm.as_ref().map(Swarm::handle);
         let context = RpcContext {
             queries: sql_server.as_ref().map(SqlServer::queries),

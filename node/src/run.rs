@@ -50,7 +50,7 @@ pub fn run(args: &Args) -> Result<(), NodeError> {
     reason = "the order of the steps matters, and reads best in one place"
 )]
 fn run_node(args: &Args) -> Result<(), NodeError> {
-    let network = ChainSpec::of(args)?;
+    let mut network = ChainSpec::of(args)?;
     let home = Home::of(args, network.genesis.chain_id())?;
     if let Some(Command::Config(ConfigCommand::Show { origin })) = &args.command {
         print_config(&load_settings(args, &home)?, *origin);
@@ -60,6 +60,7 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     let has_app = abci::app_address(&loaded.settings().consensus)?.is_some();
     check_role(args, &network.genesis, has_app)?;
     let key = validator_key(args, &home, (&network.genesis, has_app))?;
+    network.account_key = crate::inputs::account_key(args, &home)?;
     let abci = match &args.command {
         Some(Command::Abci(AbciArgs {
             command: Some(AbciCommand::Init { dir }),

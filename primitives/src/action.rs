@@ -21,6 +21,7 @@ use crate::schema::{self, json_schema_as};
 use crate::staking::StakingAction;
 use crate::storage::StorageAction;
 use crate::text::json_as_text;
+use crate::transaction::TRANSACTION_BYTES_MAX;
 use crate::vote::Evidence;
 use crate::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
 
@@ -39,6 +40,8 @@ pub const NAME_BYTES_MAX: usize = 64;
 pub type Key = Bytes<KEY_BYTES_MAX>;
 /// Value stored under a key or appended to a journal.
 pub type Value = Bytes<VALUE_BYTES_MAX>;
+/// Encoded command for a shared database.
+pub type SqlCommand = Bytes<TRANSACTION_BYTES_MAX>;
 
 /// Operation of a transaction. New variants are appended at the end.
 #[derive(
@@ -172,17 +175,25 @@ pub enum Action {
         /// Transaction in the format of the application.
         transaction: Value,
     },
+    /// Creates or changes a shared database. It must be the only action of its transaction.
+    Sql {
+        /// The database.
+        database: Name,
+        /// Encoded command: the changes of an SQL transaction, with their conditions.
+        command: SqlCommand,
+    },
 }
 
 impl Action {
-    /// Reports whether the action must be the only one of its transaction: it has a proof, or it cannot be
-    /// rolled back.
+    /// Reports whether the action must be the only one of its transaction: it has a proof, its cost depends
+    /// on the state, or it cannot be rolled back.
     pub fn must_be_alone(&self) -> bool {
         match self {
             Self::Shielded(_)
             | Self::VerifyProof { .. }
             | Self::AppendBatch { .. }
-            | Self::Abci { .. } => true,
+            | Self::Abci { .. }
+            | Self::Sql { .. } => true,
             Self::Rollup { action, .. } => matches!(**action, RollupAction::SubmitBatch(_)),
             Self::Auction { action, .. } => action.has_proof(),
             Self::Storage { action, .. } => matches!(**action, StorageAction::Respond { .. }),
@@ -221,7 +232,8 @@ impl Action {
             | Self::Storage { .. }
             | Self::AppendBatch { .. }
             | Self::ReportLightClientAttack { .. }
-            | Self::Abci { .. } => Amount::ZERO,
+            | Self::Abci { .. }
+            | Self::Sql { .. } => Amount::ZERO,
         }
     }
 }
@@ -250,7 +262,7 @@ pub enum Writers {
     Keeper(Address),
 }
 
-/// Name of a namespace or journal: 1 to 64 characters of `a-z 0-9 . _ -`, starting and
+/// Name of a namespace, journal or shared database: 1 to 64 characters of `a-z 0-9 . _ -`, starting and
 /// ending with a letter or digit.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize)]
 pub struct Name(Cow<'static, str>);

@@ -124,10 +124,14 @@ pub enum Domain {
     UnsealedHeader,
     /// The hash of an unsealed header with a nonce: the work hash of a block.
     BlockWork,
+    /// A secret or a transaction id, expanded to keys, salts and random bytes of a shared database.
+    DatabaseSecret,
+    /// The salt, the position and the value of a private column.
+    PrivateValue,
 }
 
 impl Domain {
-    const ALL: [Self; 48] = [
+    const ALL: [Self; 50] = [
         Self::Address,
         Self::Genesis,
         Self::Parameters,
@@ -176,6 +180,8 @@ impl Domain {
         Self::StorageSample,
         Self::UnsealedHeader,
         Self::BlockWork,
+        Self::DatabaseSecret,
+        Self::PrivateValue,
     ];
 
     /// Returns the context string for BLAKE3 key derivation.
@@ -229,6 +235,8 @@ impl Domain {
             Self::StorageSample => "pyralog 2026-12-26 storage sample v1",
             Self::UnsealedHeader => "pyralog 2026-12-26 unsealed header v1",
             Self::BlockWork => "pyralog 2026-12-26 block work v1",
+            Self::DatabaseSecret => "pyralog 2026-12-27 database secret v1",
+            Self::PrivateValue => "pyralog 2026-12-27 private value v1",
         }
     }
 

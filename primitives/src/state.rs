@@ -7,6 +7,9 @@
 //! The chain defines the values of the keys from [`StateKey::Config`] on. Those up to
 //! [`StateKey::Statement`] exist only in networks whose validators change.
 
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
 use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +25,7 @@ use crate::numbers::{
 };
 use crate::state_proof::STATE_KEY_BYTES_MAX;
 use crate::vote::Offence;
+use crate::write_set::StateValue;
 use crate::zk::{FieldElement, StatementId};
 
 /// Key of the state. New variants are appended at the end.
@@ -234,6 +238,67 @@ pub enum StateKey {
     },
     /// App hash of the network's ABCI application: any bytes. Absent in other networks.
     AppHash,
+    /// A row or index entry of a shared database. The empty key has the metadata of the database.
+    Row {
+        /// The database.
+        database: Name,
+        /// Table, index and columns.
+        key: Key,
+    },
+}
+
+/// Keys of a shared database from `start` up to `end`, exclusive.
+#[derive(Clone, Copy, Debug)]
+pub struct RowRange<'a> {
+    /// The database.
+    pub database: &'a Name,
+    /// First key. It may be longer than any key.
+    pub start: &'a [u8],
+    /// Key after the last one. It may be longer than any key.
+    pub end: &'a [u8],
+    /// Whether to read from the last key to the first.
+    pub is_reverse: bool,
+}
+
+/// Function that gets the keys and values of a range, until it breaks.
+pub type VisitRow<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>;
+
+impl RowRange<'_> {
+    /// Reports whether a key is in the range.
+    pub fn contains(&self, key: &[u8]) -> bool {
+        self.start <= key && key < self.end
+    }
+
+    /// Iterates over the part of a map that is in the range, in the order of the range.
+    pub fn select<'m, T>(
+        &self,
+        map: &'m BTreeMap<StateKey, T>,
+    ) -> impl Iterator<Item = (&'m [u8], &'m T)> {
+        let bound = |key: &[u8]| StateKey::Row {
+            database: self.database.clone(),
+            key: Key::new(key[..key.len().min(KEY_BYTES_MAX)].to_vec()).expect("it is truncated"),
+        };
+        let mut found = map.range(bound(self.start)..=bound(self.end.max(self.start)));
+        let is_reverse = self.is_reverse;
+        std::iter::from_fn(move || {
+            if is_reverse {
+                found.next_back()
+            } else {
+                found.next()
+            }
+        })
+        .filter_map(|(key, value)| match key {
+            StateKey::Row { key, .. } if self.contains(key) => Some((&**key, value)),
+            _ => None,
+        })
+    }
+
+    /// Passes the part of a state that is in the range to `visit`, until it breaks.
+    pub fn scan(&self, state: &BTreeMap<StateKey, StateValue>, visit: VisitRow<'_>) {
+        let _ = self
+            .select(state)
+            .try_for_each(|(key, value)| visit(key, value));
+    }
 }
 
 impl Canonical for Height {
@@ -265,7 +330,14 @@ impl StateKey {
     /// length.
     pub fn variable_bytes(&self) -> usize {
         match self {
-            Self::Entry { namespace, key } => namespace.as_str().len() + key.len(),
+            Self::Entry {
+                namespace: name,
+                key,
+            }
+            | Self::Row {
+                database: name,
+                key,
+            } => name.as_str().len() + key.len(),
             Self::Namespace { namespace: name }
             | Self::Journal { journal: name }
             | Self::JournalEntry { journal: name, .. }

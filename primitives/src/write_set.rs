@@ -2,6 +2,7 @@
 //! cluster.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::block::Block;
@@ -10,7 +11,7 @@ use crate::codec::{Bytes, Canonical};
 use crate::hash::{Domain, Hash};
 use crate::ids::StateRoot;
 use crate::receipt::Receipt;
-use crate::state::StateKey;
+use crate::state::{RowRange, StateKey, VisitRow};
 use crate::state_proof::STATE_VALUE_BYTES_MAX;
 
 /// Encoded value of the state.
@@ -53,6 +54,53 @@ impl WriteSet {
     /// Returns all changes in key order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&StateKey, Option<&StateValue>)> {
         self.writes.iter().map(|(key, value)| (key, value.as_ref()))
+    }
+
+    /// Iterates over the changes in a range of a shared database.
+    pub fn rows<'a>(
+        &'a self,
+        range: &RowRange<'_>,
+    ) -> impl Iterator<Item = (&'a [u8], Option<&'a StateValue>)> {
+        range
+            .select(&self.writes)
+            .map(|(key, value)| (key, value.as_ref()))
+    }
+
+    /// Scans rows of a shared database with these changes. `scan_below` scans the range without them.
+    pub fn scan_rows_over<E>(
+        &self,
+        range: RowRange<'_>,
+        scan_below: impl FnOnce(VisitRow<'_>) -> Result<(), E>,
+        visit: VisitRow<'_>,
+    ) -> Result<(), E> {
+        let mut changes = self.rows(&range).peekable();
+        let mut flow = ControlFlow::Continue(());
+        let mut merge = |below: Option<(&[u8], &[u8])>| {
+            let is_due = |changed: &[u8]| match below {
+                Some((key, _)) if range.is_reverse => changed >= key,
+                Some((key, _)) => changed <= key,
+                None => true,
+            };
+            let mut is_replaced = false;
+            while let Some((changed, value)) = changes.next_if(|(changed, _)| is_due(changed)) {
+                is_replaced = below.is_some_and(|(key, _)| key == changed);
+                if let Some(value) = value {
+                    visit(changed, value)?;
+                }
+            }
+            match below {
+                Some((key, value)) if !is_replaced => visit(key, value),
+                _ => ControlFlow::Continue(()),
+            }
+        };
+        scan_below(&mut |key, value| {
+            flow = merge(Some((key, value)));
+            flow
+        })?;
+        if flow.is_continue() {
+            let _ = merge(None);
+        }
+        Ok(())
     }
 
     /// Returns the number of changed keys.

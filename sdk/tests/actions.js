@@ -10,6 +10,8 @@ import { forward, serveJson } from "./proxy.js";
 const HASH = "01".repeat(32);
 const GROTH16 = "00".repeat(128);
 const TOKEN = 1_000_000_000n;
+/** Command that creates a shared database: changes by vote, no definitions. */
+const CREATE_DATABASE = new Uint8Array(6);
 
 /** Returns `{ action, failure }` in the order in which a development account must send them. */
 export async function listActions(node, account) {
@@ -94,6 +96,8 @@ export async function listActions(node, account) {
     [auction({ concede: { bound: 1n, proof: GROTH16 } }), "bound_above_price"],
     [auction("settle"), "wrong_auction_phase"],
     [{ abci: { transaction: key } }, "unsupported_action"],
+    [{ sql: { database: `shared_${account}`, command: CREATE_DATABASE } }],
+    [{ sql: { database: `shared_${account}`, command: CREATE_DATABASE } }, "database_exists"],
   ];
   const listed = cases.map(([action, failure = null]) => ({ action: sdk.Action.toJson(action), failure }));
   checkCoverage(JSON.stringify(listed));

@@ -4,7 +4,8 @@
 //! others are the expected output, in which `…` stands for any text, and a line `…` for any
 //! lines. The blocks of a page share one shell. `<!-- run on=bob with=FILE,FILE -->`
 //! continues on another machine: a directory with its own home and its own loopback
-//! address, to which the files of the machine before are copied. `PYRALOG_PAGE=create.md` runs
+//! address, to which the files of the machine before are copied. With `own-addresses`, the page
+//! chooses the addresses of its nodes. `PYRALOG_PAGE=create.md` runs
 //! only that page. A page with `<!-- on demand -->` runs only then.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
@@ -81,6 +82,11 @@ impl Guide {
                 let files = option("with=").unwrap_or_default().replace(',', " ");
                 writeln!(guide.script, "machine {machine} {number} {files}").unwrap();
                 current = Some(machine);
+            }
+            if option("own-addresses").is_some() {
+                guide
+                    .script
+                    .push_str("unset PYRALOG_{P2P,RPC,METRICS}__LISTEN\n");
             }
             let block = rest.strip_prefix("\n```console\n");
             guide.add_console_block(block.expect("a console block follows the mark"));

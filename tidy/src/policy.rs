@@ -121,7 +121,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Cluster,
         &[Primitives, Lock, Tree, Records, Sql, Cluster],
     ),
-    ("chain", Chain, &[Primitives, Genesis, Zk, Tree]),
+    ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Sql]),
     ("chain/light", Chain, &[Primitives, Genesis]),
     (
         "chain/sequencer",

@@ -82,7 +82,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         self.state.require(StateKey::OpenProposals)
     }
 
-    pub(super) fn check_member(&self, operator: Address) -> ActionResult<(), R> {
+    pub(crate) fn check_member(&self, operator: Address) -> ActionResult<(), R> {
         if self
             .candidates()?
             .0

@@ -544,7 +544,8 @@ fn codes_and_reasons_match_specification() {
         include_str!("../../../docs/src/spec/storage.md"),
         include_str!("../../../docs/src/spec/append-batch.md"),
         include_str!("../../../docs/src/spec/light-client.md"),
-        include_str!("../../../docs/src/spec/abci.md")
+        include_str!("../../../docs/src/spec/abci.md"),
+        include_str!("../../../docs/src/spec/shared.md")
     );
     for error in ActionError::ALL {
         let row = format!("| {} | `{}` |", error.code(), error.reason());

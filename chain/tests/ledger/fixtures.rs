@@ -14,7 +14,7 @@ use pyralog_primitives::action::Action;
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{List, Version};
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
@@ -106,6 +106,11 @@ impl StateReader for MemoryStore {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Infallible> {
         Ok(self.0.borrow().get(key).cloned())
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Infallible> {
+        range.scan(&self.0.borrow(), visit);
+        Ok(())
     }
 }
 

@@ -249,6 +249,7 @@ impl Model {
             | Action::Storage { .. }
             | Action::AppendBatch { .. }
             | Action::ReportLightClientAttack { .. }
+            | Action::Sql { .. }
             | Action::Abci { .. } => {
                 unreachable!("the model has no proofs")
             }
@@ -359,6 +360,7 @@ fn cost(action: &Action) -> u64 {
         | Action::Storage { .. }
         | Action::AppendBatch { .. }
         | Action::ReportLightClientAttack { .. }
+        | Action::Sql { .. }
         | Action::Abci { .. } => unreachable!("the model has no proofs"),
     }
 }

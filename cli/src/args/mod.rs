@@ -2,6 +2,7 @@
 
 mod auction;
 mod audit;
+mod changes;
 mod cluster;
 mod consensus;
 mod db;
@@ -13,6 +14,7 @@ mod gov;
 mod keys;
 mod light;
 mod mirror;
+mod network;
 mod peers;
 mod proofs;
 mod queries;
@@ -35,6 +37,7 @@ use pyralog_primitives::Amount;
 
 pub(crate) use auction::{AuctionCommand, BidArgs};
 pub(crate) use audit::{AuditDatabase, DemoCommand, MonitorDatabase, TamperRow};
+pub(crate) use changes::FollowChanges;
 pub(crate) use cluster::{
     AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
     RemoveMember, Role,
@@ -57,6 +60,7 @@ pub(crate) use keys::{
 };
 pub(crate) use light::{ServeLight, SyncOptions, TrustLevel, TrustOptions};
 pub(crate) use mirror::MirrorTables;
+pub(crate) use network::{JoinNetwork, NetworkCommand, NewNetwork};
 pub(crate) use peers::{AddPeer, AdminTokenSource, BanPeer, PeersCommand, UnbanPeer};
 pub(crate) use proofs::{
     CompareTreeHeads, LightCommand, ProofCommand, ProofSubject, ProofTarget, ProveRange,
@@ -69,7 +73,7 @@ pub(crate) use queries::{
 pub(crate) use rollup::{
     RequestOptions, RollupCommand, RollupKind, RollupPayment, RunSequencer, SubmitBatches,
 };
-pub(crate) use rows::ProveRow;
+pub(crate) use rows::{ProveRow, SqlServer};
 pub(crate) use shielded::{ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey};
 pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
@@ -145,6 +149,9 @@ pub(crate) enum Command {
     /// Create and validate genesis documents
     #[command(subcommand)]
     Genesis(GenesisCommand),
+    /// Create a consortium network without fees, and check its health
+    #[command(subcommand)]
+    Network(NetworkCommand),
     /// Explain the consensus of a network
     #[command(subcommand)]
     Consensus(ConsensusCommand),
@@ -177,8 +184,18 @@ Examples:
   pyralog prove accounts 1 -o ada.proof
   pyralog prove accounts 1 -o ada.proof --columns id,balance
   pyralog prove accounts 1 -o ada.proof --history
+  pyralog prove freight.handovers box-7 -o box-7.proof --disclose price
   pyralog light verify ada.proof --genesis net.toml")]
     Prove(ProveRow),
+    /// Stream the changes of a table, to standard output or a webhook
+    #[command(after_help = "\
+Prints one JSON object for each change. With --cursor-file, a later run resumes
+after the last delivered change; after a crash, it may deliver some again.
+
+Examples:
+  pyralog changes freight.handovers --where \"status = 'lost'\"
+  pyralog changes orders --cursor-file orders.cursor --webhook https://erp/hook")]
+    Changes(FollowChanges),
     #[command(
         about = "Follow tables of a PostgreSQL database, so that their rows can be proved",
         after_help = "\

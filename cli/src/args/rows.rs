@@ -9,7 +9,7 @@ use crate::sql::ServerUrl;
 
 #[derive(Debug, Args)]
 pub(crate) struct ProveRow {
-    /// Table, such as accounts or sales.orders
+    /// Table, such as accounts or sales.orders; in a shared database, DATABASE.TABLE
     pub(crate) table: String,
     /// Values of the primary key, in its order
     #[arg(required = true, allow_negative_numbers = true)]
@@ -20,6 +20,9 @@ pub(crate) struct ProveRow {
     /// Show only these columns [default: all]
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     pub(crate) columns: Vec<String>,
+    /// Show these private columns of a shared table [default: none]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', conflicts_with_all = ["columns", "version", "history", "current"])]
+    pub(crate) disclose: Vec<String>,
     #[arg(
         long,
         value_name = "N",
@@ -36,6 +39,13 @@ pub(crate) struct ProveRow {
     /// Replace FILE if it exists
     #[arg(long)]
     pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) server: SqlServer,
+}
+
+/// Connection to an SQL server.
+#[derive(Debug, Args)]
+pub(crate) struct SqlServer {
     #[arg(
         long,
         value_name = "URL",

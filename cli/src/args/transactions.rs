@@ -97,6 +97,33 @@ Examples:
         #[command(flatten)]
         sending: SendOptions,
     },
+    /// Publish the key to which others encrypt private columns for your account
+    #[command(after_help = sends!("\
+Example:
+  pyralog tx publish-key freight --from alice --wait"))]
+    PublishKey {
+        /// Shared database
+        database: Name,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
+    /// Run SQL statements in a shared database as one transaction, signed with your key
+    #[command(after_help = sends!("\
+The node computes the changes of the statements, so use a node that you trust.
+
+Example:
+  pyralog tx sql freight \"DELETE FROM handovers\" --from alice --wait"))]
+    Sql {
+        /// Shared database
+        database: Name,
+        /// Statements, separated by semicolons
+        statements: String,
+        /// SQL server of the node [default: PGHOST and PGPORT, else the node that started last]
+        #[arg(long, value_name = "URL")]
+        url: Option<crate::sql::ServerUrl>,
+        #[command(flatten)]
+        sending: SendOptions,
+    },
     /// Have the chain verify a proof, and record its claim
     #[command(after_help = sends!("\
 `pyralog query statements` lists the statements. The claim is recorded under the

@@ -235,6 +235,10 @@ fn subject_text(key: &StateKey) -> String {
             format!("challenge of {auditor} for journal '{journal}'")
         }
         StateKey::VerifiedLog { log } => format!("verified log '{log}'"),
+        StateKey::Row { database, key } => format!(
+            "key {} of the shared database '{database}'",
+            pyralog_primitives::text::encode_hex(key)
+        ),
         StateKey::AppHash => "app hash of the ABCI application".to_owned(),
     }
 }

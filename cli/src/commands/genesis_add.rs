@@ -235,7 +235,7 @@ fn announced_address(context: &Context<'_>, document: &str) -> Result<PeerAddres
 }
 
 /// Adds a peer to the list of the `[network]` table, which a document has only once.
-fn insert_bootstrap_peer(text: &str, peer: &PeerAddress) -> Result<String, CliError> {
+pub(super) fn insert_bootstrap_peer(text: &str, peer: &PeerAddress) -> Result<String, CliError> {
     let mut document: DocumentMut = text.parse().map_err(|_| CliError::NoPeerList)?;
     let network = document.entry("network").or_insert_with(toml_edit::table);
     let network = network.as_table_like_mut().ok_or(CliError::NoPeerList)?;

@@ -11,6 +11,7 @@ use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, TimestampMs, VotingPower};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
+use pyralog_sql::shared::SharedRowProof;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -18,7 +19,7 @@ use super::document_digest::hash_file;
 use super::range::{self, RangeProof, RangeView};
 use super::timestamps::TimestampView;
 use super::witnesses::WitnessedView;
-use super::{claim, rows, timestamps, witnesses};
+use super::{claim, rows, shared, timestamps, witnesses};
 use crate::args::VerifyProof;
 use pyralog_console::ConsoleError;
 
@@ -141,6 +142,10 @@ pub(super) fn verify(args: &VerifyProof, console: &Console) -> Result<(), CliErr
         Err(error) => error.into(),
     };
     if args.document.is_none() {
+        if bytes.starts_with(&SharedRowProof::MAGIC) {
+            let (text, view) = shared::verify(&file, &bytes, &genesis).map_err(reject)?;
+            return print_proved(text, &view, &bytes, args, console);
+        }
         if RowProof::has_magic(&bytes) {
             let (text, view) = rows::verify(&file, &bytes, &genesis).map_err(reject)?;
             return print_proved(text, &view, &bytes, args, console);

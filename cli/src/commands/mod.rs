@@ -2,6 +2,7 @@
 
 pub(crate) mod auction;
 mod audit;
+mod changes;
 mod claim;
 mod cluster;
 mod consensus;
@@ -23,6 +24,7 @@ pub(crate) mod light_client;
 mod membership_state;
 mod mirror;
 pub(crate) mod monitor;
+mod network;
 mod peers;
 mod proofs;
 mod queries;
@@ -31,6 +33,7 @@ pub(crate) mod rollup;
 mod rows;
 mod secrets;
 mod serve;
+mod shared;
 pub(crate) mod shielded;
 mod sql;
 mod stake;
@@ -79,6 +82,8 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Monitor(args) => return monitor::run(args, context),
         Command::Demo(DemoCommand::Tamper(args)) => audit::tamper(args, console)?,
         Command::Prove(args) => rows::prove(args, context)?,
+        Command::Changes(args) => changes::follow(args, context)?,
+        Command::Network(verb) => return network::run(verb, context),
         Command::Gossip(verb) => gossip::run(verb, context)?,
         Command::Mirror(args) => mirror::run(args, context)?,
         Command::Light(LightCommand::Verify(args)) => light::verify(args, console)?,

@@ -15,11 +15,11 @@ use tokio::runtime;
 
 use super::light::WorkView;
 use super::proofs::write_file;
+use super::shared;
 use crate::args::ProveRow;
 use crate::context::Context;
 use crate::describe::{HEX_PREFIX, sanitize, value_preview};
 use crate::error::CliError;
-use crate::password;
 use crate::proof_file_error::ProofFileError;
 use crate::sql::Client;
 use pyralog_console::{format_table, input};
@@ -27,7 +27,7 @@ use pyralog_console::{format_table, input};
 /// Reason why writing text into memory succeeds.
 const STRING: &str = "writing to a string cannot fail";
 /// Start of the names of dropped columns.
-const DROPPED: &str = "........pg.dropped.";
+pub(super) const DROPPED: &str = "........pg.dropped.";
 /// SQLSTATE of `prove` if no anchor covers the record yet.
 const NOT_ANCHORED: &str = "55000";
 
@@ -35,7 +35,9 @@ const NOT_ANCHORED: &str = "55000";
 struct SavedView {
     file: String,
     bytes: usize,
-    record: u64,
+    /// Absent for a shared table.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record: Option<u64>,
 }
 
 pub(super) fn prove(args: &ProveRow, context: &Context<'_>) -> Result<(), CliError> {
@@ -59,16 +61,17 @@ pub(super) fn prove(args: &ProveRow, context: &Context<'_>) -> Result<(), CliErr
     Ok(context.console.print("", &view)?)
 }
 
-async fn request_proof(args: &ProveRow, context: &Context<'_>) -> Result<(u64, Vec<u8>), CliError> {
-    let url = match &args.url {
-        Some(url) => url.clone(),
-        None => context.sql_server()?,
-    };
-    let password = || match &url.password {
-        Some(password) => Ok((*password.0).clone()),
-        None => password::get_for_server(context.console, args.password_file.as_ref(), &url.user),
-    };
-    let mut client = Client::connect(&url, &password).await?;
+async fn request_proof(
+    args: &ProveRow,
+    context: &Context<'_>,
+) -> Result<(Option<u64>, Vec<u8>), CliError> {
+    let mut table = shared::connect_to_table(&args.table, &args.server, context).await?;
+    if table.is_shared {
+        let proof = shared::query_proof(&mut table, args).await;
+        table.client.close().await;
+        return Ok((None, proof?));
+    }
+    let mut client = table.client;
     let request = RowRequest {
         table: &args.table,
         key: &args.key,
@@ -85,7 +88,7 @@ async fn request_proof(args: &ProveRow, context: &Context<'_>) -> Result<(u64, V
     let proof = query_proof(&mut client, &request, on_wait).await;
     context.console.clear_progress();
     client.close().await;
-    proof
+    proof.map(|(record, proof)| (Some(record), proof))
 }
 
 /// Row to prove, with the options of `pyralog prove`.
@@ -142,12 +145,12 @@ pub(super) async fn query_proof(
 }
 
 /// Returns the value of a result with one row and one column.
-fn single(rows: Vec<Vec<Option<String>>>) -> Option<String> {
+pub(super) fn single(rows: Vec<Vec<Option<String>>>) -> Option<String> {
     rows.into_iter().next()?.into_iter().next()?
 }
 
 /// Returns a text as an SQL literal.
-fn literal(text: &str) -> String {
+pub(super) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
@@ -225,7 +228,7 @@ fn operation(version: &ProvedVersion<'_>) -> &'static str {
     }
 }
 
-fn value_json(type_name: &str, value: ProvedValue<'_>) -> Value {
+pub(super) fn value_json(type_name: &str, value: ProvedValue<'_>) -> Value {
     match value {
         ProvedValue::Hidden => json!({ "hidden": true }),
         ProvedValue::Null => Value::Null,
@@ -238,7 +241,7 @@ fn cell_or_hex(type_name: &str, cell: &[u8]) -> String {
     cell_text(type_name, cell).unwrap_or_else(|| format!("{HEX_PREFIX}{}", encode_hex(cell)))
 }
 
-fn value_text(type_name: &str, value: ProvedValue<'_>) -> String {
+pub(super) fn value_text(type_name: &str, value: ProvedValue<'_>) -> String {
     match value {
         ProvedValue::Hidden => "(hidden)".to_owned(),
         ProvedValue::Null => "NULL".to_owned(),

@@ -7,6 +7,7 @@ use pyralog_keys::{
     DerivationPath, EncryptOptions, EncryptRandomness, KdfCost, Keystore, Mnemonic, Password,
     derive_key,
 };
+use pyralog_primitives::SecretKey;
 use pyralog_primitives::text::encode_hex;
 use serde::Serialize;
 use zeroize::Zeroizing;
@@ -50,6 +51,33 @@ pub(super) fn new(args: &NewKey, keyring: &Keyring, console: &Console) -> Result
          it controls the key.",
     );
     Ok(())
+}
+
+/// Creates a key without a mnemonic.
+pub(super) fn stage_random(
+    name: &KeyName,
+    password: &Password,
+    keyring: &Keyring,
+) -> Result<(StagedKey, SecretKey), CliError> {
+    let secret = random_key()?;
+    let mut random = [0; EncryptRandomness::BYTES];
+    getrandom::fill(&mut random).map_err(CliError::Randomness)?;
+    let options = EncryptOptions {
+        path: None,
+        description: "".parse().expect("a description may be empty"),
+        cost: KdfCost::DEFAULT,
+        randomness: EncryptRandomness::from_bytes(&random),
+    };
+    Ok((
+        keyring.stage(name, Keystore::encrypt(&secret, password, options)?)?,
+        secret,
+    ))
+}
+
+pub(super) fn random_key() -> Result<SecretKey, CliError> {
+    let mut seed = Zeroizing::new([0; SecretKey::SEED_BYTES]);
+    getrandom::fill(seed.as_mut_slice()).map_err(CliError::Randomness)?;
+    Ok(SecretKey::from_seed(&seed))
 }
 
 fn print_new_key(

@@ -116,6 +116,13 @@ pub(super) fn default_target(file: &Path, ending: &str) -> PathBuf {
 
 /// Decodes a proof file and returns its headers, without verifying anything.
 pub(super) fn read_headers(file: &str, bytes: &[u8]) -> Result<TimestampedHeaders, ProofFileError> {
+    if bytes.starts_with(&pyralog_sql::shared::SharedRowProof::MAGIC) {
+        return Ok(TimestampedHeaders::new([&super::shared::decode(
+            file, bytes,
+        )?
+        .chain
+        .header]));
+    }
     if RowProof::has_magic(bytes) {
         let proof = RowProof::decode(bytes).map_err(|problem| ProofFileError::Corrupt {
             file: file.to_owned(),

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use pyralog_api::{NodeStatus, PyralogClient, SubmitResponse, TransactionStatus};
-use pyralog_primitives::action::{Action, VALUE_BYTES_MAX, Value, Writers};
+use pyralog_primitives::action::{Action, Name, SqlCommand, VALUE_BYTES_MAX, Value, Writers};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::zk::StatementId;
@@ -11,6 +11,7 @@ use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, PublicKey, SecretKey,
     TransactionId,
 };
+use pyralog_sql::shared::{Command, ReaderSecret};
 use serde::Serialize;
 
 use super::json_file;
@@ -24,6 +25,7 @@ use crate::payload::PayloadSource;
 use crate::sending::{
     Draft, Network, SendError, Signer, TransactionRequest, WaitOptions, check_outcome, submit, wait,
 };
+use crate::sql::ServerUrl;
 use pyralog_console::ConsoleError;
 use pyralog_console::{Row, format_rows};
 
@@ -90,6 +92,13 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             let transaction = read_payload(source, sending, context)?;
             send(Action::Abci { transaction }, None, sending, context)
         }
+        TxCommand::PublishKey { database, sending } => publish_key(database, sending, context),
+        TxCommand::Sql {
+            database,
+            statements,
+            url,
+            sending,
+        } => send_sql((database, statements), url.as_ref(), sending, context),
         TxCommand::Notarize(args) => {
             args.document.check_stdin(args.sending.password_file())?;
             let digest = args.document.digest()?;
@@ -248,6 +257,7 @@ pub(super) fn send_each(
 fn request(sender: PublicKey, actions: Vec<Action>, sending: &SendOptions) -> TransactionRequest {
     TransactionRequest {
         sender,
+        variable_compute: Compute::new(0),
         actions: List::new(actions).expect("commands send few actions"),
         tip: sending.tip,
         effort: sending.work_effort,
@@ -266,10 +276,57 @@ pub(super) fn send_all(
     sending: &SendOptions,
     context: &Context<'_>,
 ) -> Result<(), CliError> {
+    send_with_compute((actions, Compute::new(0)), to, unlocked, sending, context)
+}
+
+fn publish_key(
+    database: &Name,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
+    /// Enough to load the largest catalogue.
+    const COMPUTE: Compute = Compute::new(11_000_000);
+    let genesis = context.node()?.request(PyralogClient::node_status)?.genesis;
+    let key = Signer::find(&sending.from, || context.keyring())?
+        .unlock(sending.password_file(), context.console)?;
+    let command =
+        Command::PublishKey(ReaderSecret::derive(&key, genesis, database.as_str()).public_key());
+    let action = Action::Sql {
+        database: database.clone(),
+        command: SqlCommand::new(command.encode()).expect("it is short"),
+    };
+    send_with_compute((vec![action], COMPUTE), None, Some(key), sending, context)
+}
+
+fn send_sql(
+    (database, statements): (&Name, &str),
+    url: Option<&ServerUrl>,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
+    let account = Signer::find(&sending.from, || context.keyring())?
+        .public_key()
+        .address();
+    let (action, compute) =
+        super::shared::prepare_action(database, statements, url, account, context)?;
+    send_with_compute((vec![action], compute), None, None, sending, context)
+}
+
+/// Like [`send_all`], with compute for costs that depend on the state.
+fn send_with_compute(
+    (actions, variable_compute): (Vec<Action>, Compute),
+    to: Option<&AccountRef>,
+    unlocked: Option<SecretKey>,
+    sending: &SendOptions,
+    context: &Context<'_>,
+) -> Result<(), CliError> {
     let signer = Signer::find(&sending.from, || context.keyring())?;
     let sender = TransactionSender {
         node: &context.node()?,
-        request: request(signer.public_key(), actions, sending),
+        request: TransactionRequest {
+            variable_compute,
+            ..request(signer.public_key(), actions, sending)
+        },
         accounts: [Some(&sending.from), to].into_iter().flatten().collect(),
         signer,
         secret_key: unlocked.map_or_else(OnceCell::new, OnceCell::from),

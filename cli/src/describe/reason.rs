@@ -108,10 +108,21 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "wrong_statement_kind" => "`pyralog query statements` shows the kinds",
         "unsupported_consensus" => "propose another kind",
         "consensus_change_scheduled" | "consensus_change_too_soon" => "propose a later height",
+        "unknown_database" => "check the name, or run CREATE DATABASE … WITH (shared)",
+        "sql_conflict" => "another member has committed first",
+        "sql_permission_denied" => "ask the owners for CREATE USER or GRANT",
+        "invalid_sql_command"
+        | "not_null_violation"
+        | "check_violation"
+        | "unique_violation"
+        | "foreign_key_violation"
+        | "sql_limit_exceeded" => "run the statements again to see the SQL error",
         "invalid_period" => "pass another time, such as 1d",
         "limits_too_low" => "`pyralog gov parameters` shows the limits",
         "unknown_rollup" | "unknown_auction" => "check the name and the network",
-        "rollup_exists" | "auction_exists" | "foreign_log" => "choose another name",
+        "rollup_exists" | "auction_exists" | "foreign_log" | "database_exists" => {
+            "choose another name"
+        }
         "no_rollup_account" => "its owner must run `pyralog rollup register`",
         "already_verified" | "rollup_account_exists" | "bid_exists" => {
             "there is no need to send it again"
@@ -148,7 +159,7 @@ mod tests {
             let sentence = failure_sentence(error.reason());
             assert!(sentence.starts_with(&format!("{error} (")), "{sentence}");
         }
-        let unknown = failure_sentence("code_99");
-        assert!(unknown.starts_with("code_99: "), "{unknown}");
+        let unknown = failure_sentence("code_999");
+        assert!(unknown.starts_with("code_999: "), "{unknown}");
     }
 }

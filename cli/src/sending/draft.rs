@@ -8,7 +8,9 @@ use pyralog_primitives::action::{ACTION_COUNT_MAX, Action};
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::transaction::TransactionBody;
-use pyralog_primitives::{Amount, BlockCount, ByteCount, Height, Nonce, PublicKey, WorkNonce};
+use pyralog_primitives::{
+    Amount, BlockCount, ByteCount, Compute, Height, Nonce, PublicKey, WorkNonce,
+};
 use pyralog_work::{Progress, Search, StepCount};
 
 use super::SendError;
@@ -22,6 +24,8 @@ const SIMULATION_RETRIES_MAX: usize = 3;
 pub(crate) struct TransactionRequest {
     pub(crate) sender: PublicKey,
     pub(crate) actions: List<Action, ACTION_COUNT_MAX>,
+    /// Compute for costs that depend on the state.
+    pub(crate) variable_compute: Compute,
     pub(crate) tip: Amount,
     /// Effort of the proof of work, if any.
     pub(crate) effort: Option<u8>,
@@ -99,9 +103,10 @@ impl TransactionRequest {
             }
             .into());
         }
-        // The compute of a transaction does not depend on the state, so the simulated
-        // value is exact.
-        body.compute_max = simulated.receipt.compute_used;
+        // Otherwise the simulated value may not be exact.
+        if self.variable_compute.get() == 0 {
+            body.compute_max = simulated.receipt.compute_used;
+        }
         body.nonce = nonce;
         Ok(Draft {
             body,
@@ -121,7 +126,11 @@ impl TransactionRequest {
             valid_until: last.unwrap_or(Height::new(u64::MAX)),
             fee_max: Amount::MAX,
             tip: self.tip,
-            compute_max: transaction_compute(self.actions.iter()),
+            compute_max: Compute::new(
+                transaction_compute(self.actions.iter())
+                    .get()
+                    .saturating_add(self.variable_compute.get()),
+            ),
             actions: self.actions.clone(),
             // A placeholder, so that the size is final.
             work: self.effort.map(|_| WorkNonce::new(0)),

@@ -155,6 +155,15 @@ impl Client {
         url: &ServerUrl,
         password: &Credentials<'_>,
     ) -> Result<Self, CliError> {
+        Self::connect_with(url, password, &[]).await
+    }
+
+    /// Like [`Self::connect`], with settings for the session.
+    pub(crate) async fn connect_with(
+        url: &ServerUrl,
+        password: &Credentials<'_>,
+        settings: &[(&str, &str)],
+    ) -> Result<Self, CliError> {
         let failed = |source| CliError::Connect {
             url: url.clone(),
             source,
@@ -180,7 +189,12 @@ impl Client {
             ("client_encoding", "UTF8"),
         ];
         client
-            .send(|out| frontend::startup_message(parameters, out))
+            .send(|out| {
+                frontend::startup_message(
+                    parameters.into_iter().chain(settings.iter().copied()),
+                    out,
+                )
+            })
             .await?;
         client.log_in(password).await?;
         Ok(client)

@@ -101,6 +101,7 @@ impl PartitionSnapshot {
 
 pub(crate) fn to_sql_row(row: StoredRow<'_>) -> SqlRow<'_> {
     SqlRow {
+        signer: None,
         version: Some(row.version),
         columns: row.values,
     }

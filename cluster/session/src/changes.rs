@@ -1,23 +1,28 @@
 //! The system relation `pyralog_changes`: a page of the record log, for change data capture.
 //!
 //! `history` orders changes by key, so it reads all versions of a table to find the new ones. This
-//! relation reads them in commit order, from a given record on. `docs/src/spec/sql.md` specifies it.
+//! relation reads them in commit order, from a given record on. In a shared database it reads
+//! the state history of the chain instead. `docs/src/spec/sql.md` specifies it.
 //!
 //! Invariant: a page covers each record from its start to the record in its last row, exclusive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pyralog_primitives::LeafIndex;
-use pyralog_pyramid::KeyedRow;
-use pyralog_records::{ColumnValues, Operation};
+use pyralog_primitives::state::RowRange;
+use pyralog_primitives::{Address, Height, LeafIndex, TimestampMs};
+use pyralog_records::{ColumnValues, Operation, Schema};
 use pyralog_sql::catalog::{Name, ObjectId, Privileges, RowKey, SystemRows, Table};
+use pyralog_sql::query::{History as _, RetainedVersions};
+use pyralog_sql::shared::{DatabaseReader as _, read_schema, table_of};
 use pyralog_sql::{
     Array, Datum, Environment, SqlError, SqlState, SqlType, SystemRelation, Text, Timestamp,
     VirtualRelation, decode_cell,
 };
+use pyralog_store::Store;
 
-use crate::database::{Snapshot, WeakDatabase, read_error};
+use crate::database::{Database, Snapshot, WeakDatabase, read_error};
+use crate::shared::{CURSOR_BITS, SharedRows};
 
 /// Name of the relation in `pg_catalog`.
 pub(crate) const NAME: &str = "pyralog_changes";
@@ -28,7 +33,7 @@ const FROM: &str = "pyralog.changes_from";
 /// Setting with the ids of the tables, separated by commas.
 const TABLES: &str = "pyralog.changes_tables";
 
-/// Records that a page examines. Too low: many pages to skip other tables. Too high: long statements.
+/// Records or blocks that a page examines. Too low: many pages to skip other tables. Too high: long statements.
 const RECORDS_MAX: u64 = 20_000;
 /// Changes in a page. Too low: many pages. Too high: memory.
 const CHANGES_MAX: usize = 1_000;
@@ -45,11 +50,12 @@ pub(crate) fn relation(database: WeakDatabase) -> SystemRelation {
         ("changed_at", SqlType::Timestamptz),
         ("columns", SqlType::Text.array_of()),
         ("catalog_version", SqlType::Int8),
+        ("signer", SqlType::Text),
     ];
     let rows = move |environment: &Environment<'_>| {
         let database = database.upgrade();
         let database = database.ok_or_else(|| read_error("the database is closed"))?;
-        let page = read_page(&database.snapshot()?, environment)?;
+        let page = read_page(&database, environment)?;
         Ok(vec![Arc::new(SystemRows::new(ID, page))])
     };
     SystemRelation::Rows(Arc::new(VirtualRelation {
@@ -60,62 +66,204 @@ pub(crate) fn relation(database: WeakDatabase) -> SystemRelation {
     }))
 }
 
-fn read_page(
-    snapshot: &Snapshot,
-    environment: &Environment<'_>,
-) -> Result<Vec<Vec<Datum>>, SqlError> {
-    let log = &snapshot.rows;
-    let tables = selected_tables(snapshot, environment)?;
-    let mut next = first_record(snapshot, environment)?;
-    let end = log.version().get().min(next + RECORDS_MAX);
-    let page_row = |record: u64, operation: &str, change: Option<[Datum; 3]>| {
-        let mut row = vec![Datum::Int8(record.cast_signed()), text(operation)];
-        row.extend(change.unwrap_or([const { Datum::Null }; 3]));
-        row.push(Datum::Int8(log.catalog_version().get().cast_signed()));
-        row
-    };
-    let (mut page, mut bytes) = (Vec::new(), 0);
-    while next < end && page.len() < CHANGES_MAX && bytes < BYTES_MAX {
-        let index = LeafIndex::new(next);
-        next += 1;
-        let Some(key) = log.record_key(index).map_err(read_error)? else {
-            page.push(page_row(index.get(), "UNKNOWN", None));
-            continue;
-        };
-        let id = key.first_chunk().map(|id| u32::from_be_bytes(*id));
-        let Some(table) = id.and_then(|id| tables.get(&ObjectId::new(id))) else {
-            continue;
-        };
-        environment.session.check_canceled()?;
-        let record = log.record(index).map_err(read_error)?;
-        let record = record.filter(|record| has_current_types(snapshot, record, table));
-        let Some(record) = record else {
-            page.push(page_row(index.get(), "UNKNOWN", None));
-            continue;
-        };
-        let row = record.row();
-        let values = text_values(row.values, table, &mut bytes)?;
-        let micros = i64::try_from(row.time.get().saturating_mul(1_000));
-        let time = micros.ok().and_then(Timestamp::new);
-        let operation = match row.operation {
+/// Change of a row.
+struct Change<'a> {
+    operation: Operation,
+    table: &'a Table,
+    schema: Option<&'a Schema>,
+    values: &'a [u8],
+    time: Option<TimestampMs>,
+    signer: Option<Address>,
+}
+
+/// Rows of the relation.
+struct Page {
+    rows: Vec<Vec<Datum>>,
+    bytes: usize,
+    catalog_version: Datum,
+}
+
+impl Page {
+    fn is_full(&self) -> bool {
+        self.rows.len() >= CHANGES_MAX || self.bytes >= BYTES_MAX
+    }
+
+    /// Adds a row that is no change.
+    fn push_marker(&mut self, record: u64, operation: &str) {
+        let (record, version) = (
+            Datum::Int8(record.cast_signed()),
+            self.catalog_version.clone(),
+        );
+        self.rows.push(vec![
+            record,
+            text(operation),
+            Datum::Null,
+            Datum::Null,
+            Datum::Null,
+            version,
+            Datum::Null,
+        ]);
+    }
+
+    fn push(&mut self, record: u64, change: &Change<'_>) -> Result<(), SqlError> {
+        if !has_current_types(change) {
+            self.push_marker(record, "UNKNOWN");
+            return Ok(());
+        }
+        let values = text_values(change.values, change.table, &mut self.bytes)?;
+        let time = change.time.map(|time| {
+            let micros = i64::try_from(time.get().saturating_mul(1_000));
+            micros
+                .ok()
+                .and_then(Timestamp::new)
+                .unwrap_or(Timestamp::INFINITY)
+        });
+        let operation = match change.operation {
             Operation::Insert => "INSERT",
             Operation::Update => "UPDATE",
             Operation::Delete => "DELETE",
         };
-        let change = [
-            Datum::Int8(table.id.get().into()),
-            Datum::Timestamptz(time.unwrap_or(Timestamp::INFINITY)),
+        self.rows.push(vec![
+            Datum::Int8(record.cast_signed()),
+            text(operation),
+            Datum::Int8(change.table.id.get().into()),
+            time.map_or(Datum::Null, Datum::Timestamptz),
             Datum::Array(Array::from_elements(values).map_err(read_error)?.into()),
-        ];
-        page.push(page_row(index.get(), operation, Some(change)));
+            self.catalog_version.clone(),
+            change
+                .signer
+                .map_or(Datum::Null, |signer| text(&signer.to_string())),
+        ]);
+        Ok(())
     }
-    let is_last = next == log.version().get();
-    page.push(page_row(next, if is_last { "END" } else { "MORE" }, None));
-    Ok(page)
+}
+
+type Tables<'a> = BTreeMap<ObjectId, &'a Table>;
+
+fn read_page(
+    database: &Database,
+    environment: &Environment<'_>,
+) -> Result<Vec<Vec<Datum>>, SqlError> {
+    let snapshot = database.snapshot()?;
+    let tables = selected_tables(&snapshot, environment)?;
+    let first = first_record(&snapshot, environment)?;
+    let mut page = Page {
+        rows: Vec::new(),
+        bytes: 0,
+        catalog_version: Datum::Int8(snapshot.rows.catalog_version().get().cast_signed()),
+    };
+    let next = match database.shared().zip(snapshot.rows.shared()) {
+        Some((shared, rows)) => read_blocks(
+            (shared.chain.store(), rows),
+            first,
+            &tables,
+            &mut page,
+            environment,
+        )?,
+        None => read_records(&snapshot, first, &tables, &mut page, environment)?,
+    };
+    let is_last = next == snapshot.rows.retained_versions().latest.get();
+    page.push_marker(next, if is_last { "END" } else { "MORE" });
+    Ok(page.rows)
+}
+
+/// Fills a page from the record log. Returns the next record.
+fn read_records(
+    snapshot: &Snapshot,
+    mut next: u64,
+    tables: &Tables<'_>,
+    page: &mut Page,
+    environment: &Environment<'_>,
+) -> Result<u64, SqlError> {
+    let log = &snapshot.rows;
+    let end = log.version().get().min(next + RECORDS_MAX);
+    while next < end && !page.is_full() {
+        let index = LeafIndex::new(next);
+        next += 1;
+        let Some(key) = log.record_key(index).map_err(read_error)? else {
+            page.push_marker(index.get(), "UNKNOWN");
+            continue;
+        };
+        let Some(table) = table_of(&key).and_then(|id| tables.get(&id)) else {
+            continue;
+        };
+        environment.session.check_canceled()?;
+        let Some(record) = log.record(index).map_err(read_error)? else {
+            page.push_marker(index.get(), "UNKNOWN");
+            continue;
+        };
+        let row = record.row();
+        let change = Change {
+            operation: row.operation,
+            table,
+            schema: log.schema(&record),
+            values: row.values,
+            time: Some(row.time),
+            signer: None,
+        };
+        page.push(index.get(), &change)?;
+    }
+    Ok(next)
+}
+
+/// Fills a page with the net changes of blocks. Returns the next cursor.
+fn read_blocks(
+    (store, rows): (&Store, &SharedRows),
+    first: u64,
+    tables: &Tables<'_>,
+    page: &mut Page,
+    environment: &Environment<'_>,
+) -> Result<u64, SqlError> {
+    let start = (first >> CURSOR_BITS).max(1);
+    let range = RowRange {
+        database: rows.state.database(),
+        start: &[],
+        end: &[u8::MAX],
+        is_reverse: false,
+    };
+    for height in (start..=rows.metadata.height.get()).map(Height::new) {
+        if height.get() - start == RECORDS_MAX {
+            return Ok(height.get() << CURSOR_BITS);
+        }
+        environment.session.check_canceled()?;
+        let before = store.revert_write_set(height).map_err(read_error)?;
+        if store.oldest() >= height {
+            let message = format!("the changes of height {height} are no longer retained");
+            return Err(SqlError::new(SqlState::SNAPSHOT_TOO_OLD, message));
+        }
+        let after = rows.state.at(height);
+        for ((key, old), cursor) in before.rows(&range).zip(height.get() << CURSOR_BITS..) {
+            let table = table_of(key).and_then(|id| tables.get(&id));
+            let Some(table) = table.filter(|_| cursor >= first) else {
+                continue;
+            };
+            if page.is_full() {
+                return Ok(cursor);
+            }
+            let new = after.get(key)?;
+            let (operation, value) = match (old, &new) {
+                (None, Some(new)) => (Operation::Insert, new),
+                (Some(_), Some(new)) => (Operation::Update, new),
+                (Some(old), None) => (Operation::Delete, old),
+                (None, None) => continue,
+            };
+            let row = rows.storage().decode_row(key, value)?;
+            let change = Change {
+                operation,
+                table,
+                schema: Some(&read_schema(&rows.state, &row)?),
+                values: &row.values,
+                time: new.is_some().then_some(row.time),
+                signer: new.is_some().then_some(row.signer),
+            };
+            page.push(cursor, &change)?;
+        }
+    }
+    Ok(rows.retained_versions().latest.get())
 }
 
 fn first_record(snapshot: &Snapshot, environment: &Environment<'_>) -> Result<u64, SqlError> {
-    let (oldest, latest) = (snapshot.rows.oldest_version(), snapshot.rows.version());
+    let RetainedVersions { oldest, latest, .. } = snapshot.rows.retained_versions();
     let from = environment.session.setting(FROM);
     match from.and_then(|from| from.parse::<u64>().ok()) {
         Some(from) if from < oldest.get() => {
@@ -147,7 +295,7 @@ fn selected_tables<'s>(
         catalog.check_privileges(role, table.schema, Privileges::USAGE)?;
         catalog.check_privileges(role, table.id, Privileges::SELECT)?;
         // The record of a deletion would not say which row it deletes.
-        if table.key == RowKey::Hidden {
+        if table.key == RowKey::Hidden && !catalog.is_shared {
             let name = &table.name;
             let message = format!("table \"{name}\" is not stored by a primary key");
             let hint = "Create a table with its primary key, and then copy the rows into it.";
@@ -159,13 +307,14 @@ fn selected_tables<'s>(
 }
 
 /// Reports whether the values of a record have the types that their columns have now.
-fn has_current_types(snapshot: &Snapshot, record: &KeyedRow, table: &Table) -> bool {
-    snapshot.rows.schema(record).is_some_and(|schema| {
+fn has_current_types(change: &Change<'_>) -> bool {
+    let table = change.table;
+    change.schema.is_some_and(|schema| {
         let then = schema.fields.iter().flat_map(|field| field.columns.iter());
         schema.version == table.version
             || then
                 .zip(&table.columns)
-                .zip(ColumnValues::new(record.row().values))
+                .zip(ColumnValues::new(change.values))
                 .all(|((then, now), cell)| {
                     // A change to a wider type writes no new records, so the old ones must stay readable.
                     let fits = |cell| decode_cell(&now.column_type, cell).is_ok();

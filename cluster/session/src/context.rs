@@ -25,6 +25,7 @@ use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
 use crate::settings::{MODE_SETTINGS, SessionSettings, mode_setting};
+use crate::shared;
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
 /// wait. Too high: long statements take longer.
@@ -38,6 +39,8 @@ pub(crate) struct Client {
     pub(crate) leader: Arc<LeaderClient>,
     /// Set from `archive_history` until the next commit.
     pub(crate) has_archived: AtomicBool,
+    /// Account as which the session acts in a shared database.
+    pub(crate) account: Option<pyralog_primitives::Address>,
 }
 
 impl Client {
@@ -176,7 +179,7 @@ fn advisory_key(arguments: &[Datum]) -> (bool, i64) {
 }
 
 /// Returns the value of the type `void`.
-fn void() -> Datum {
+pub(crate) fn void() -> Datum {
     Datum::Text(Text::new("").expect("it contains no NUL"))
 }
 
@@ -363,6 +366,9 @@ impl SystemCatalog for Context<'_> {
         if (schema, name) == ("pg_catalog", changes::NAME) {
             return Some(changes::relation(self.client.database.downgrade()));
         }
+        if (schema, name) == ("pg_catalog", shared::MEMBERS) {
+            return Some(shared::members_relation(self.client.database.downgrade()));
+        }
         SystemTables.relation(schema, name)
     }
 
@@ -413,6 +419,17 @@ impl SystemCatalog for Context<'_> {
                 commands.push(ChannelCommand::Notify(channel, payload));
                 return Ok(void());
             }
+            "anchor" | "archive_history" | "backup" | "tree_head" | "prove"
+                if self.catalog.is_shared =>
+            {
+                let hint = "Its rows are part of the chain. prove_row proves them.";
+                return Err(
+                    SqlError::unsupported(format!("{function} in a shared database"))
+                        .with_hint(hint),
+                );
+            }
+            "prove_row" => return self.prove_row(arguments),
+            "publish_key" => return self.publish_key(),
             "anchor" => return self.anchor(),
             "archive_history" => return self.archive_history(arguments),
             "backup" => return self.back_up(arguments),

@@ -19,6 +19,7 @@ use crate::cursor::{Cursor, CursorRows};
 use crate::notifications::ChannelCommand;
 use crate::session::ClientSession;
 use crate::settings::{canonical_name, mode_setting, parse_mode, setting_text};
+use crate::shared::COMMAND_SETTING;
 use crate::statement::Statement;
 use crate::transaction::{NamedSavepoint, RollbackPoint, Transaction};
 use crate::types::columns;
@@ -139,6 +140,7 @@ impl ClientSession {
             settings: self.settings.clone(),
             channel_command_count: self.channel_commands.len(),
             locks: self.client.leader.position(),
+            read_count: self.begin().locked.count(),
             writes: self.begin().writes.savepoint(),
         }
     }
@@ -146,6 +148,7 @@ impl ClientSession {
     /// Takes back everything that the transaction has done since a point.
     pub(crate) fn return_to(&mut self, point: RollbackPoint) {
         self.begin().writes_mut().rollback_to(point.writes);
+        self.begin().locked.truncate(point.read_count);
         self.cursors
             .retain(|_, cursor| cursor.opened_at <= point.writes);
         self.settings = point.settings;
@@ -226,6 +229,10 @@ impl ClientSession {
                     cursor: Cursor(CursorRows::Query(Box::new(query))),
                     format,
                 })
+            }
+            SessionCommand::CreateSharedDatabase(name, schema_changes) => {
+                self.create_shared_database(name, *schema_changes).await?;
+                Ok(complete("CREATE DATABASE"))
             }
             SessionCommand::Do(block) => {
                 self.run_block(block).await?;
@@ -460,6 +467,11 @@ impl ClientSession {
             SessionCommand::Reset(None) => {
                 self.settings.reset_all();
                 Ok(complete("RESET"))
+            }
+            SessionCommand::Show(Some(name))
+                if name == COMMAND_SETTING && self.client.database.shared().is_some() =>
+            {
+                Ok(rows("SHOW", vec![vec![text(self.show_command()?)]]))
             }
             SessionCommand::Show(Some(name)) => {
                 let value = match mode_setting(self.begin().modes(), name) {

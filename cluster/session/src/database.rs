@@ -26,6 +26,7 @@ use pyralog_sql::command::{
 };
 use pyralog_sql::definition::load_catalog;
 use pyralog_sql::query::{Limits, MemoryPool, StorageError};
+use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_sql::{SqlError, SqlState, Timestamp};
 use pyralog_store::{Options, StoreStopped};
@@ -43,6 +44,7 @@ use crate::memory::{column_cache_bytes, large_read_bytes, new_pool};
 use crate::monitor::Monitor;
 use crate::notifications::Notifications;
 use crate::session::ClientSession;
+use crate::shared::{SharedChain, SharedDatabases, SharedParts, SharedRows, StateRows};
 
 /// Error of opening a database. The operator must act; nothing has changed.
 #[derive(Debug, thiserror::Error)]
@@ -92,6 +94,8 @@ pub enum AcceptClockError {
 /// Partition with all tables of the database.
 pub(crate) const PARTITION: PartitionId = PartitionId::new(0);
 
+/// Bits of the worker id in an id.
+const WORKER_ID_MASK: u64 = 0x3ff << 13;
 /// Directory with all rows, in that of the database.
 pub const ROWS: &str = "rows";
 /// Directory of the ID service.
@@ -115,12 +119,16 @@ impl WeakDatabase {
     pub fn upgrade(&self) -> Option<Database> {
         self.0.upgrade().map(Database)
     }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.0.strong_count() > 0
+    }
 }
 
 struct Parts {
     origin: Origin,
     pyramid: Arc<Pyramid>,
-    obelisk: Obelisk,
+    obelisk: Arc<Obelisk>,
     users: Users,
     /// Catalogue of the latest version that a session has read.
     catalog: Mutex<Option<Arc<Catalog>>>,
@@ -139,6 +147,10 @@ struct Parts {
     external: OnceLock<Arc<dyn ExternalTables>>,
     /// Key that signs the heads of the record log.
     signing_key: OnceLock<SecretKey>,
+    /// Shared databases of the node, if this is its local database.
+    shared_databases: OnceLock<SharedDatabases>,
+    /// Set if this is a shared database.
+    shared: OnceLock<SharedParts>,
 }
 
 /// Location of the state that all sessions share.
@@ -175,7 +187,7 @@ impl Database {
             name,
             users,
             Arc::new(pyramid),
-            obelisk,
+            Arc::new(obelisk),
             topology,
         ))
     }
@@ -195,9 +207,55 @@ impl Database {
             name,
             Users::new(),
             pyramid,
-            obelisk,
+            Arc::new(obelisk),
             topology,
         ))
+    }
+
+    /// Opens a shared database. It has its own locks, clients and notifications.
+    pub(crate) fn open_shared(shared: SharedParts) -> Result<Self, SqlError> {
+        let local = &shared.local.0;
+        let name = Name::new(shared.name.as_str()).map_err(read_error)?;
+        let service = LeaderService::new(&shared.local.partition_snapshot().map_err(read_error)?)?;
+        let (pyramid, obelisk) = (Arc::clone(&local.pyramid), Arc::clone(&local.obelisk));
+        let topology = Topology::Single(Box::new(service));
+        let mut database = Self::new(
+            Path::new(""),
+            name,
+            Users::new(),
+            pyramid,
+            obelisk,
+            topology,
+        );
+        let parts = Arc::get_mut(&mut database.0).expect("it is new");
+        parts.origin.cluster = shared.chain.genesis().get();
+        (parts.memory, parts.started_at) = (local.memory.clone(), local.started_at);
+        parts.external = local.external.clone();
+        parts.shared = shared.into();
+        Ok(database)
+    }
+
+    /// Lets clients connect to the shared databases of a chain.
+    pub fn set_chain(&self, chain: Arc<dyn SharedChain>) {
+        let is_first = self
+            .0
+            .shared_databases
+            .set(SharedDatabases::new(chain))
+            .is_ok();
+        debug_assert!(is_first, "a node has one chain");
+    }
+
+    pub(crate) fn shared_databases(&self) -> Option<&SharedDatabases> {
+        self.0.shared_databases.get()
+    }
+
+    pub(crate) fn shared(&self) -> Option<&SharedParts> {
+        self.0.shared.get()
+    }
+
+    /// Returns the local database of the node, or this one if it is not shared.
+    fn local(&self) -> &Self {
+        self.shared().map_or(self, |shared| &shared.local)
     }
 
     fn new(
@@ -205,7 +263,7 @@ impl Database {
         name: Name,
         users: Users,
         pyramid: Arc<Pyramid>,
-        obelisk: Obelisk,
+        obelisk: Arc<Obelisk>,
         topology: Topology,
     ) -> Self {
         let cluster = pyramid.cluster().get();
@@ -230,6 +288,8 @@ impl Database {
             spill_dir: dir.join(SPILL),
             external: OnceLock::new(),
             signing_key: OnceLock::new(),
+            shared_databases: OnceLock::new(),
+            shared: OnceLock::new(),
         }))
     }
 
@@ -285,8 +345,9 @@ impl Database {
 
     /// Returns the engine for large reads; `None` if it cannot be started.
     pub(crate) fn query_engine(&self) -> Option<&QueryEngine> {
+        let local = &self.local().0;
         let start = || {
-            let options = pyralog_query::Options::new(self.0.spill_dir.clone());
+            let options = pyralog_query::Options::new(local.spill_dir.clone());
             let memory_bytes_max = options.memory_bytes_max.max(large_read_bytes());
             QueryEngine::new(pyralog_query::Options {
                 memory_bytes_max,
@@ -295,7 +356,7 @@ impl Database {
             })
             .ok()
         };
-        self.0.query_engine.get_or_init(start).as_ref()
+        local.query_engine.get_or_init(start).as_ref()
     }
 
     fn started_query_engine(&self) -> Option<&QueryEngine> {
@@ -318,10 +379,13 @@ impl Database {
     /// Returns the number of sessions that wait for locks of other sessions. A member of a cluster does not
     /// know it, and returns 0.
     pub fn waiting_session_count(&self) -> usize {
-        match self.topology() {
+        let own = match self.topology() {
             Topology::Single(service) => service.waiting_count(),
             Topology::Cluster(_) => 0,
-        }
+        };
+        own + self
+            .shared_databases()
+            .map_or(0, SharedDatabases::waiting_session_count)
     }
 
     /// Returns the memory that all sessions share.
@@ -467,7 +531,7 @@ impl Database {
     }
 
     pub(crate) fn monitor(&self) -> &Monitor {
-        &self.0.monitor
+        &self.local().0.monitor
     }
 
     pub(crate) fn started_at(&self) -> Timestamp {
@@ -485,8 +549,32 @@ impl Database {
 
     pub(crate) fn snapshot(&self) -> Result<Snapshot, SqlError> {
         let rows = self.0.pyramid.snapshot(PARTITION).map_err(read_error)?;
-        let catalog = self.catalog(&rows)?;
-        let rows = DatabaseRows::new(rows, self.0.external.get());
+        let (catalog, shared) = if let Some(shared) = self.shared() {
+            let state = StateRows::new(&*shared.chain, shared.name.clone())?;
+            let metadata = state
+                .metadata()?
+                .ok_or_else(|| read_error("the database is missing"))?;
+            let catalog = self.catalog(metadata.catalog_version, || {
+                load_shared_catalog(&state, &metadata)
+            })?;
+            let secret = shared.secret.clone();
+            (
+                Arc::clone(&catalog),
+                Some(SharedRows {
+                    state,
+                    metadata,
+                    catalog,
+                    secret,
+                }),
+            )
+        } else {
+            let version = rows.catalog_version();
+            (
+                self.catalog(version, || load_catalog(&rows, version))?,
+                None,
+            )
+        };
+        let rows = DatabaseRows::new(rows, self.0.external.get(), shared);
         Ok(Snapshot { rows, catalog })
     }
 
@@ -495,15 +583,22 @@ impl Database {
         catalog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn catalog(&self, rows: &PartitionSnapshot) -> Result<Arc<Catalog>, SqlError> {
-        let version = rows.catalog_version();
+    fn catalog(
+        &self,
+        version: LeafCount,
+        load: impl FnOnce() -> Result<Catalog, SqlError>,
+    ) -> Result<Arc<Catalog>, SqlError> {
         let known = self.latest_catalog().clone();
         if let Some(known) = known.filter(|known| known.version == version) {
             return Ok(known);
         }
-        let mut loaded = block_in_place(|| load_catalog(rows, version))?;
+        let mut loaded = block_in_place(load)?;
         if let Some(tables) = self.0.external.get() {
-            add_external(&mut loaded, &**tables)?;
+            let added = add_external(&mut loaded, &**tables);
+            // Other members may have taken the name of the schema.
+            if !loaded.is_shared {
+                added?;
+            }
         }
         let loaded = Arc::new(loaded);
         let mut latest = self.latest_catalog();
@@ -535,7 +630,13 @@ impl Database {
 
     /// Returns a number for the key of a row, for threads that may block.
     pub(crate) fn next_row_number(&self) -> Result<i64, SqlError> {
-        block_on(self.next_id()).map(u64::cast_signed)
+        // The ID services of all nodes have the same worker id, so the account stands in for it.
+        let key = self.shared().and_then(|shared| shared.chain.account_key());
+        let worker = key.map_or(0, |key| {
+            let bytes = key.public_key().address().as_bytes().first_chunk().copied();
+            u64::from_le_bytes(bytes.unwrap_or_default()) & WORKER_ID_MASK
+        });
+        block_on(self.next_id()).map(|id| (id ^ worker).cast_signed())
     }
 
     /// Returns the command with the changes of a transaction. `catalog_version` is that of the catalogue with
@@ -720,6 +821,17 @@ impl Backend for Database {
         let snapshot = self.snapshot()?;
         let role = self.login_role(&login, &snapshot.catalog)?;
         if login.database != *self.0.origin.database {
+            let shared = self
+                .shared_databases()
+                .map(|shared| shared.open(self, &login.database));
+            if let Some(shared) = shared.transpose()?.flatten() {
+                return crate::shared::connect(
+                    &shared,
+                    login,
+                    (role, &snapshot.catalog),
+                    interrupt,
+                );
+            }
             let message = format!("database \"{}\" does not exist", login.database);
             let hint = format!("The database is called \"{}\".", self.0.origin.database);
             return Err(pyralog_wire::SqlError::fatal("3D000", message).with_hint(hint));

@@ -14,6 +14,8 @@ use pyralog_sql::query::{
     History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
 
+use crate::shared::SharedRows;
+
 /// Schema with external tables. Their ids are [external](ObjectId::is_external).
 #[derive(Clone, Debug)]
 pub struct ExternalSchema {
@@ -68,6 +70,9 @@ pub trait ExternalRows: Send + Sync {
 pub(crate) struct DatabaseRows {
     partition: PartitionSnapshot,
     external: Option<Arc<External>>,
+    /// Rows of a shared database. They replace those of the partition, which belongs to the local database.
+    shared: Option<Arc<SharedRows>>,
+    has_history: bool,
 }
 
 /// External rows, which are taken when a statement needs them.
@@ -93,6 +98,7 @@ impl DatabaseRows {
     pub(crate) fn new(
         partition: PartitionSnapshot,
         external: Option<&Arc<dyn ExternalTables>>,
+        shared: Option<SharedRows>,
     ) -> Self {
         let external = external.map(|tables| {
             Arc::new(External {
@@ -103,6 +109,52 @@ impl DatabaseRows {
         Self {
             partition,
             external,
+            shared: shared.map(Arc::new),
+            has_history: true,
+        }
+    }
+
+    pub(crate) fn shared(&self) -> Option<&SharedRows> {
+        self.shared.as_deref()
+    }
+
+    /// Returns a number that grows with each change.
+    pub(crate) fn version(&self) -> LeafCount {
+        self.shared().map_or_else(
+            || self.partition.version(),
+            |shared| shared.metadata.version,
+        )
+    }
+
+    /// Returns the version after the last change of the catalogue.
+    pub(crate) fn catalog_version(&self) -> LeafCount {
+        self.shared().map_or_else(
+            || self.partition.catalog_version(),
+            |shared| shared.metadata.catalog_version,
+        )
+    }
+
+    /// Returns the rows for a large read. Without a history they bypass the column cache, which belongs to the
+    /// local database.
+    pub(crate) fn for_columnar_engine(&self) -> Self {
+        Self {
+            has_history: self.shared.is_none(),
+            ..self.clone()
+        }
+    }
+
+    /// Calls `read` with the rows that are not external.
+    fn read<T>(&self, read: impl FnOnce(&dyn Storage) -> T) -> T {
+        match self.shared() {
+            Some(shared) => read(&shared.storage()),
+            None => read(&self.partition),
+        }
+    }
+
+    fn versions(&self) -> &dyn History {
+        match self.shared() {
+            Some(shared) => shared,
+            None => &self.partition,
         }
     }
 
@@ -144,7 +196,11 @@ impl Deref for DatabaseRows {
 /// Returns an external row, which has no version of the database.
 fn to_row(columns: &[u8]) -> StoredRow<'_> {
     let version = None;
-    StoredRow { version, columns }
+    StoredRow {
+        version,
+        signer: None,
+        columns,
+    }
 }
 
 impl Storage for DatabaseRows {
@@ -155,7 +211,7 @@ impl Storage for DatabaseRows {
     ) -> Result<(), StorageError> {
         match self.external(key)? {
             Some(rows) => rows.get_row(key, None, &mut |columns| visit(to_row(columns))),
-            None => self.partition.get_row(key, visit),
+            None => self.read(|rows| rows.get_row(key, visit)),
         }
     }
 
@@ -168,7 +224,7 @@ impl Storage for DatabaseRows {
             Some(rows) => {
                 rows.scan_rows(range, None, &mut |key, columns| visit(key, to_row(columns)))
             }
-            None => self.partition.scan_rows(range, visit),
+            None => self.read(|rows| rows.scan_rows(range, visit)),
         }
     }
 
@@ -179,7 +235,7 @@ impl Storage for DatabaseRows {
     ) -> Result<(), StorageError> {
         match self.external(&range.start)? {
             Some(_) => self.scan_rows(range, visit),
-            None => self.partition.scan_rows_bulk(range, visit),
+            None => self.read(|rows| rows.scan_rows_bulk(range, visit)),
         }
     }
 
@@ -190,7 +246,7 @@ impl Storage for DatabaseRows {
     ) -> Result<(), StorageError> {
         match self.external(&range.start)? {
             Some(rows) => rows.scan_entries(range, visit),
-            None => self.partition.scan_entries(range, visit),
+            None => self.read(|rows| rows.scan_entries(range, visit)),
         }
     }
 
@@ -200,32 +256,35 @@ impl Storage for DatabaseRows {
                 visit(row);
                 ControlFlow::Break(())
             }),
-            None => self.partition.get_entry(key, visit),
+            None => self.read(|rows| rows.get_entry(key, visit)),
         }
     }
 
     fn history(&self) -> Option<&dyn History> {
-        Some(self)
+        self.has_history.then_some(self)
     }
 }
 
 impl History for DatabaseRows {
     fn retained_versions(&self) -> RetainedVersions {
-        self.partition.retained_versions()
+        self.versions().retained_versions()
     }
 
     fn retained_heights(&self) -> Option<RangeInclusive<u64>> {
+        if let Some(shared) = self.shared() {
+            return shared.retained_heights();
+        }
         let key = ObjectId::FIRST_EXTERNAL.get().to_be_bytes();
         let rows = self.external(&key).ok()??;
         Some(rows.heights())
     }
 
     fn complete_version(&self, version: LeafCount) -> Result<LeafCount, StorageError> {
-        History::complete_version(&self.partition, version)
+        self.versions().complete_version(version)
     }
 
     fn version_at(&self, time: TimestampMs) -> Result<Option<LeafCount>, StorageError> {
-        self.partition.version_at(time)
+        self.versions().version_at(time)
     }
 
     fn visit_changes(
@@ -233,7 +292,7 @@ impl History for DatabaseRows {
         since: LeafCount,
         visit: &mut dyn FnMut(&[u8]),
     ) -> Result<bool, StorageError> {
-        self.partition.visit_changes(since, visit)
+        self.versions().visit_changes(since, visit)
     }
 
     fn get_row_at(
@@ -246,7 +305,7 @@ impl History for DatabaseRows {
             Some(rows) => rows.get_row(key, Some(version.get()), &mut |columns| {
                 visit(to_row(columns));
             }),
-            None => self.partition.get_row_at(key, version, visit),
+            None => self.versions().get_row_at(key, version, visit),
         }
     }
 
@@ -260,7 +319,7 @@ impl History for DatabaseRows {
             Some(rows) => rows.scan_rows(range, Some(version.get()), &mut |key, columns| {
                 visit(key, Some(to_row(columns)))
             }),
-            None => self.partition.scan_rows_at(range, version, visit),
+            None => self.versions().scan_rows_at(range, version, visit),
         }
     }
 
@@ -270,6 +329,6 @@ impl History for DatabaseRows {
         after: Option<LeafIndex>,
         visit: &mut dyn FnMut(&[u8], RowVersion<'_>) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
-        self.partition.scan_versions(range, after, visit)
+        self.versions().scan_versions(range, after, visit)
     }
 }

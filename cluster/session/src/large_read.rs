@@ -76,7 +76,7 @@ impl ClientSession {
             return Ok(None);
         };
         let distribution = self.distribution(&query.snapshot);
-        let rows: Rows = Arc::new(rows.clone());
+        let rows: Rows = Arc::new(rows.for_columnar_engine());
         let interrupt = &self.client.interrupt;
         let mut check = || {
             let checked = interrupt.check();
@@ -120,7 +120,7 @@ impl ClientSession {
             ColumnarQuery::prepare(explained, parameters.0, parameters.1, environment)
         });
         let prepared = prepared.ok()??;
-        let rows: Rows = Arc::new(rows.clone());
+        let rows: Rows = Arc::new(rows.for_columnar_engine());
         let relations = prepared.relations().iter();
         let read = relations.map(|relation| estimate_read_rows(relation, &rows));
         let read: f64 = read.sum::<Result<_, _>>().ok()?;

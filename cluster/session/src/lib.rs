@@ -68,6 +68,7 @@ mod proofs;
 mod sequences;
 mod session;
 mod settings;
+mod shared;
 mod statement;
 mod transaction;
 mod types;
@@ -84,4 +85,5 @@ pub use leader::{
 pub use login::PasswordError;
 pub use monitor::{Observer, StatementReport, Usage};
 pub use session::ClientSession;
+pub use shared::{SharedChain, Submitted};
 pub use statement::Statement;

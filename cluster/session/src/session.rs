@@ -79,6 +79,8 @@ pub struct ClientSession {
     /// Whether the rows of this member contain all transactions from before the last message of the client, and
     /// those of the session.
     is_caught_up: bool,
+    /// Whether the implicit transaction ends after the next statement.
+    is_last_statement: bool,
 }
 
 /// `COPY … FROM STDIN` in progress.
@@ -195,6 +197,7 @@ impl ClientSession {
                 process_id: login.process_id,
                 interrupt,
                 has_archived: false.into(),
+                account: None,
             },
             settings,
             transaction: None,
@@ -211,6 +214,7 @@ impl ClientSession {
             text: Arc::default(),
             running: None,
             is_caught_up: false,
+            is_last_statement: false,
         })
     }
 
@@ -490,6 +494,7 @@ impl ClientSession {
             self.client.interrupt.check()?;
             let snapshot = self.begin().snapshot()?;
             let savepoint = self.begin().writes.savepoint();
+            let definition_count = self.begin().writes.definition_count();
             let result = run(self, &snapshot);
             let transaction = self.begin();
             if let Err(error) = &result {
@@ -512,6 +517,12 @@ impl ClientSession {
             let freshness = self.compare_with_latest(&snapshot, &locks, &held)?;
             let transaction = self.begin();
             if let Freshness::Current = freshness {
+                // The chain repeats a definition on the latest rows.
+                if snapshot.catalog.is_shared
+                    && transaction.writes.definition_count() == definition_count
+                {
+                    transaction.locked.add(&locks, snapshot.rows.version());
+                }
                 let has_changes =
                     !transaction.writes.is_empty() || transaction.writes.catalog().is_some();
                 if has_changes && transaction.catalog.is_none() {
@@ -684,7 +695,15 @@ impl ClientSession {
 
     /// Returns whether the transaction has erased rows.
     async fn commit_changes(&mut self) -> Result<bool, SqlError> {
-        let command = self.build_command().await?;
+        let has_changes = self.check_changes().await?;
+        if has_changes && self.client.database.shared().is_some() {
+            return self.commit_shared().await.map(|()| false);
+        }
+        let command = if has_changes {
+            Some(self.build_command().await?)
+        } else {
+            None
+        };
         let has_erasure = command.as_ref().is_some_and(Command::has_erasure);
         self.is_caught_up &= command.is_none();
         let (client, commands) = (&self.client, &self.channel_commands);
@@ -694,12 +713,12 @@ impl ClientSession {
         Ok(has_erasure)
     }
 
-    /// Checks deferred constraints, and returns the changes of the transaction; `None` if it has none.
-    async fn build_command(&mut self) -> Result<Option<Command>, SqlError> {
+    /// Checks deferred constraints. Returns whether the transaction has changes that others can see.
+    async fn check_changes(&mut self) -> Result<bool, SqlError> {
         self.drop_on_commit()?;
         let writes = &self.begin().writes;
         if writes.is_empty() && !writes.has_deferred_checks() {
-            return Ok(None);
+            return Ok(false);
         }
         self.run_with_locks(|session, snapshot| {
             let catalog = session.catalog(snapshot);
@@ -710,9 +729,11 @@ impl ClientSession {
             })
         })
         .await?;
-        if self.begin().writes.is_empty() {
-            return Ok(None);
-        }
+        Ok(!self.begin().writes.is_empty())
+    }
+
+    /// Returns the changes of the transaction.
+    async fn build_command(&mut self) -> Result<Command, SqlError> {
         let database = self.client.database.clone();
         let latest = Arc::new(database.snapshot()?);
         let transaction = self.begin();
@@ -746,7 +767,7 @@ impl ClientSession {
                 eraser.as_deref(),
             )
             .await?;
-        Ok(Some(command))
+        Ok(command)
     }
 
     pub(crate) fn roll_back(&mut self) {
@@ -1022,6 +1043,7 @@ impl ClientSession {
         statement: &Statement,
         mut parameters: Vec<Datum>,
     ) -> Result<Execution<Cursor>, SqlError> {
+        let is_last = std::mem::take(&mut self.is_last_statement);
         self.catch_up_for(&statement.0.syntax).await?;
         let bound = &statement.0.bound;
         if !parameters.is_empty() {
@@ -1036,6 +1058,10 @@ impl ClientSession {
         self.check_not_failed()?;
         let is_first = self.transaction.is_none();
         let is_definition = matches!(bound.statement.kind(), StatementKind::Definition);
+        let is_write = is_definition || matches!(bound.statement.kind(), StatementKind::Write);
+        if is_first && is_last && is_write && bound.catalog.is_shared {
+            return self.execute_and_commit(statement, parameters).await;
+        }
         let definition = (is_first && is_definition).then(|| statement.clone());
         self.begin().only_definition = definition;
         self.execute_bound(statement, parameters).await
@@ -1083,6 +1109,10 @@ impl pyralog_wire::Session for ClientSession {
 
     fn on_message(&mut self) {
         self.is_caught_up = false;
+    }
+
+    fn on_last_statement(&mut self) {
+        self.is_last_statement = true;
     }
 
     fn parse(&mut self, sql: &str) -> Result<Vec<Syntax>, SqlError> {

@@ -11,6 +11,7 @@ use crate::database::{Database, Snapshot, now};
 use crate::leader::LeaderClient;
 use crate::locks::LockPosition;
 use crate::settings::SessionSettings;
+use crate::shared::LockedReads;
 use crate::statement::Statement;
 
 /// Memory for the changes of a transaction. Too low: bulk loads need several transactions. Too
@@ -43,6 +44,8 @@ pub(crate) struct Transaction {
     pub(crate) writes: Arc<WriteSet>,
     /// Keys that the transaction has read, if it is serializable.
     pub(crate) reads: ReadSet,
+    /// Rows that the transaction has locked, in a shared database.
+    pub(crate) locked: LockedReads,
     /// Catalogue with which the first change was made.
     pub(crate) catalog: Option<Arc<Catalog>>,
     pub(crate) savepoints: Vec<NamedSavepoint>,
@@ -63,6 +66,8 @@ pub(crate) struct NamedSavepoint {
 pub(crate) struct RollbackPoint {
     pub(crate) writes: Savepoint,
     pub(crate) locks: LockPosition,
+    /// Number of the locked reads, in a shared database.
+    pub(crate) read_count: usize,
     pub(crate) settings: SessionSettings,
     /// Number of the [`ChannelCommand`]s.
     ///
@@ -97,6 +102,7 @@ impl Transaction {
                 Arc::new(writes.with_pool(database.memory()))
             }),
             reads: ReadSet::default(),
+            locked: LockedReads::default(),
             catalog: None,
             savepoints: Vec::new(),
             only_definition: None,

@@ -53,6 +53,8 @@ pub struct Catalog {
     /// Length of the record log after the last change, as in
     /// [`Command::catalog_version`](crate::command::Command::catalog_version).
     pub version: LeafCount,
+    /// Whether a chain orders the changes of the database.
+    pub is_shared: bool,
     next_id: ObjectId,
     schemas: BTreeMap<ObjectId, SqlSchema>,
     relations: BTreeMap<ObjectId, Relation>,
@@ -60,6 +62,8 @@ pub struct Catalog {
     types: BTreeMap<ObjectId, Arc<UserType>>,
     type_names: BTreeMap<(ObjectId, Name), ObjectId>,
     comments: BTreeMap<(ObjectId, Option<ColumnPosition>), Arc<str>>,
+    /// Role whose members can read a private column, also for columns that were dropped.
+    readers: BTreeMap<(ObjectId, ColumnPosition), ObjectId>,
     roles: BTreeMap<ObjectId, Arc<Role>>,
     /// Owners and privileges, except those of new objects of `postgres`.
     access: BTreeMap<ObjectId, Access>,
@@ -96,7 +100,9 @@ impl Catalog {
         };
         Self {
             version: LeafCount::new(0),
+            is_shared: false,
             next_id: ObjectId::FIRST_USER,
+            readers: BTreeMap::new(),
             schemas: BTreeMap::from([(public.id, public)]),
             relations: BTreeMap::new(),
             relation_names: BTreeMap::new(),
@@ -365,6 +371,32 @@ impl Catalog {
             Some(comment) => self.comments.insert((id, column), comment.into()),
             None => self.comments.remove(&(id, column)),
         };
+    }
+
+    /// Iterates over the private columns of a table, each with the role whose members can read it.
+    pub fn private_columns<'a>(
+        &'a self,
+        table: &'a Table,
+    ) -> impl Iterator<Item = (ColumnPosition, ObjectId)> + 'a {
+        let all = (table.id, ColumnPosition::new(0))..=(table.id, ColumnPosition::new(u16::MAX));
+        let columns = self
+            .readers
+            .range(all)
+            .map(|((_, position), role)| (*position, *role));
+        columns.filter(|(position, _)| {
+            table
+                .column(*position)
+                .is_some_and(|column| !column.is_dropped)
+        })
+    }
+
+    /// Reports whether a column is private.
+    pub fn is_private(&self, table: ObjectId, column: ColumnPosition) -> bool {
+        self.readers.contains_key(&(table, column))
+    }
+
+    pub(crate) fn set_readers(&mut self, table: ObjectId, column: ColumnPosition, role: ObjectId) {
+        self.readers.insert((table, column), role);
     }
 
     fn remove_comments(&mut self, id: ObjectId) {

@@ -16,12 +16,12 @@
 
 pub(crate) mod bind;
 mod coerce;
-mod convert;
+pub(crate) mod convert;
 mod evaluate;
 mod functions;
 mod privilege;
 mod resolve;
-mod signature;
+pub(crate) mod signature;
 mod simplify;
 mod system;
 mod visit;

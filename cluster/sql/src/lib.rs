@@ -7,6 +7,7 @@
 //! | [`query`] | prepares queries and runs them over a [`query::Storage`] |
 //! | [`columnar`] | translates queries for an engine that reads columns |
 //! | [`command`] | describes writes |
+//! | [`shared`] | executes the commands of databases that a chain orders |
 //! | [`deparse`] | shows stored expressions and queries as PostgreSQL does |
 //!
 //! A statement gets its clock, settings, randomness and system tables from an [`Environment`], so
@@ -71,6 +72,7 @@ mod position;
 mod privilege;
 pub mod query;
 mod session;
+pub mod shared;
 mod sql_error;
 mod sql_type;
 mod stack;

@@ -28,7 +28,7 @@ mod dialect;
 mod execute;
 mod explain;
 mod key_ranges;
-mod limits;
+pub(crate) mod limits;
 mod optimize;
 pub(crate) mod plan;
 mod prepare;

@@ -132,6 +132,11 @@ pub trait Session {
     fn check_canceled(&self) -> Result<(), SqlError> {
         Ok(())
     }
+
+    /// Counts the work of binding a view or an expression of the catalogue. An error ends the statement.
+    fn charge_binding(&self, _text: &str) -> Result<(), SqlError> {
+        Ok(())
+    }
 }
 
 /// Client that is connected to the database.

@@ -129,6 +129,8 @@ sql_states! {
     RUNTIME_PARAMETER = "55P02";
     /// `serialization_failure`
     SERIALIZATION_FAILURE = "40001";
+    /// `duplicate_database`
+    DUPLICATE_DATABASE = "42P04";
     /// `duplicate_schema`
     DUPLICATE_SCHEMA = "42P06";
     /// `duplicate_table`

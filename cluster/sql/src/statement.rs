@@ -26,6 +26,7 @@
 //! to the savepoint and repeats the statement on the new snapshot, while it keeps the locks.
 
 use std::fmt;
+use std::sync::Arc;
 
 use crate::SqlState;
 use crate::catalog::Privileges;
@@ -57,8 +58,8 @@ enum StatementPlan {
     Locking(LockingQuery),
     Write(BoundWrite),
     Truncate(Truncate),
-    /// Definition with a bound for its depth.
-    Definition(Box<Definition>, usize),
+    /// Definition with a bound for its depth, and its text.
+    Definition(Box<Definition>, usize, Option<Arc<str>>),
     CopyIn(Box<SessionCommand>, BoundCopy),
     /// Command of the session, with the query that it names.
     Session(Box<SessionCommand>, Option<Prepared>),
@@ -141,7 +142,9 @@ fn prepare(
         Node::Truncate(truncate) => StatementPlan::Truncate(truncate.clone()),
         Node::Session(command) => prepare_command(command, parameters, environment)?,
         Node::Ignored(tag) => StatementPlan::Ignored(tag),
-        Node::Definition(definition) => StatementPlan::Definition(definition.clone(), syntax.depth),
+        Node::Definition(definition) => {
+            StatementPlan::Definition(definition.clone(), syntax.depth, syntax.text.clone())
+        }
     };
     let statement = PreparedStatement { plan };
     statement.check_accesses(environment)?;
@@ -242,8 +245,15 @@ fn execute_plan(
         StatementPlan::Locking(query) => query.run(parameters, limits, environment, writes),
         StatementPlan::Write(write) => write.run(parameters, limits, environment, writes),
         StatementPlan::Truncate(tables) => truncate(tables, limits, environment, writes),
-        StatementPlan::Definition(definition, depth) => {
-            with_depth(*depth, || define(definition, limits, environment, writes))
+        StatementPlan::Definition(definition, depth, text) => {
+            let run = |writes: &mut WriteSet| {
+                with_depth(*depth, || define(definition, limits, environment, writes))
+            };
+            if environment.catalog.is_shared {
+                crate::shared::define(text.as_ref(), environment, writes, run)
+            } else {
+                run(writes)
+            }
         }
         StatementPlan::Ignored(tag) => {
             let mut result = StatementResult::new(tag, None);

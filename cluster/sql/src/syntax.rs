@@ -18,6 +18,8 @@ mod session;
 mod table;
 mod write;
 
+use std::sync::Arc;
+
 use sqlparser::ast::{Expr, Query};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -57,6 +59,8 @@ pub struct Syntax {
     pub(crate) node: Node,
     /// Bound for the depth of the tree.
     pub(crate) depth: usize,
+    /// Text of a definition, unless it is a part of another statement. A shared database sends it to all nodes.
+    pub(crate) text: Option<Arc<str>>,
 }
 
 /// Kinds of statements.
@@ -107,9 +111,36 @@ pub fn parse_statements(text: &str) -> Result<Vec<Syntax>, SqlError> {
     };
     let statements = tokens.split_inclusive(|token| token.token == Token::SemiColon);
     let statements = statements.filter(|tokens| !is_empty(tokens));
-    statements
-        .map(|tokens| Syntax::parse(tokens.to_vec()))
-        .collect()
+    let mut rest = (text, 1);
+    let parse = |tokens: &[TokenWithSpan]| {
+        let mut syntax = Syntax::parse(tokens.to_vec())?;
+        if let Node::Definition(_) = syntax.node {
+            syntax.text = take_text(&mut rest, tokens).map(Arc::from);
+        }
+        Ok(syntax)
+    };
+    statements.map(parse).collect()
+}
+
+/// Takes the text of a statement from the rest of a text, which has its position in characters.
+fn take_text<'t>(rest: &mut (&'t str, u64), tokens: &[TokenWithSpan]) -> Option<&'t str> {
+    let mut take_until = |token: &TokenWithSpan| {
+        let (text, position) = *rest;
+        let count = usize::try_from(token.span.start.column.checked_sub(position)?).ok()?;
+        let end = text
+            .char_indices()
+            .nth(count)
+            .map_or(text.len(), |(end, _)| end);
+        *rest = (&text[end..], token.span.start.column);
+        Some(&text[..end])
+    };
+    take_until(
+        tokens
+            .iter()
+            .find(|token| !matches!(token.token, Token::Whitespace(_)))?,
+    )?;
+    // The last token is a semicolon or the end of the text.
+    take_until(tokens.last()?).map(str::trim_end)
 }
 
 /// Returns the first parameter in a text of statements, such as `$1`, and its position.

@@ -62,6 +62,7 @@ mod receipt_row;
 mod recovery;
 mod rollback;
 mod rows;
+mod shared_rows;
 mod snapshot;
 mod state_cache;
 mod state_row;

@@ -28,6 +28,7 @@ const VALIDATOR: u8 = 14;
 const DELEGATOR: u8 = 15;
 const PROPOSAL: u8 = 19;
 const VOTE: u8 = 20;
+const ROW: u8 = 40;
 /// Separator after a name.
 const END_OF_NAME: u8 = 0;
 
@@ -96,6 +97,10 @@ pub(crate) fn write_state_row(key: &StateKey, row: &mut Vec<u8>) {
             write_tag_and_name(ENTRY, namespace, row);
             row.extend_from_slice(key);
         }
+        StateKey::Row { database, key } => {
+            write_tag_and_name(ROW, database, row);
+            row.extend_from_slice(key);
+        }
         StateKey::Journal { journal } => {
             row.push(JOURNAL);
             row.extend_from_slice(journal.as_str().as_bytes());
@@ -130,6 +135,13 @@ pub(crate) fn entries_prefix(namespace: &Name) -> Vec<u8> {
     prefix
 }
 
+/// Returns the common prefix of the rows of a shared database.
+pub(crate) fn database_prefix(database: &Name) -> Vec<u8> {
+    let mut prefix = Vec::new();
+    write_tag_and_name(ROW, database, &mut prefix);
+    prefix
+}
+
 impl StateRow<'_> {
     /// Decodes the state key.
     pub(crate) fn key(self) -> Result<StateKey, RowError> {
@@ -145,6 +157,11 @@ impl StateRow<'_> {
                 let (namespace, key) = split_name(rest)?;
                 let key = Key::new(key.to_vec()).map_err(|_| RowError::Length)?;
                 StateKey::Entry { namespace, key }
+            }
+            ROW => {
+                let (database, key) = split_name(rest)?;
+                let key = Key::new(key.to_vec()).map_err(|_| RowError::Length)?;
+                StateKey::Row { database, key }
             }
             JOURNAL => StateKey::Journal {
                 journal: decode_name(rest)?,

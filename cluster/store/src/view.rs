@@ -111,6 +111,10 @@ impl Store {
 }
 
 impl View {
+    pub(crate) fn reader(&self) -> Reader<'_> {
+        self.snapshot.reader()
+    }
+
     /// Returns the last block of the view.
     pub fn head(&self) -> Head {
         self.head

@@ -96,6 +96,10 @@ pub trait Session: Send + 'static {
     /// committed before now.
     fn on_message(&mut self) {}
 
+    /// Records that [`Self::commit_implicit`] follows the next execution. If this is the only statement of its
+    /// transaction, the session may commit before it returns a result, and retry after a conflict.
+    fn on_last_statement(&mut self) {}
+
     /// Parses a string of statements without looking at the catalogue. A syntax error anywhere
     /// fails the whole string. Empty statements are left out.
     fn parse(&mut self, sql: &str) -> Result<Vec<Self::Syntax>, SqlError>;

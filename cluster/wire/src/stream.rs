@@ -110,6 +110,11 @@ impl MessageStream {
         }
     }
 
+    /// Reports whether the next message has begun to arrive, and is Sync.
+    pub(crate) fn is_sync_next(&self) -> bool {
+        self.received.first() == Some(&b'S')
+    }
+
     /// Accepts commands from now on.
     pub(crate) fn set_authenticated(&mut self) {
         self.is_authenticated = true;

@@ -1,7 +1,8 @@
 //! Tests that decoding applies the same rules as parsing.
 
 use pyralog_genesis::{
-    Account, Consensus, ConsensusKind, Genesis, GenesisErrors, GenesisParts, Parameters,
+    Account, Consensus, ConsensusKind, Genesis, GenesisErrors, GenesisParts, MembersParameters,
+    Membership, MembershipParameters, Parameters,
 };
 use pyralog_primitives::codec::{Canonical, DecodeError};
 use pyralog_primitives::{Amount, ByteCount, TimestampMs};
@@ -91,6 +92,8 @@ fn defaults_of_every_consensus_kind_are_valid() {
     for kind in ConsensusKind::ALL {
         let mut parts = parts();
         parts.consensus = Consensus::with_defaults(kind);
+        let members = MembershipParameters::Members(MembersParameters::default());
+        parts.membership = kind.has_attestations().then(|| Membership::new(members));
         parts
             .validators
             .truncate(usize::from(kind != ConsensusKind::Pow));

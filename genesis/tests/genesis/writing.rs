@@ -2,7 +2,7 @@
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_genesis::{
-    Consensus, ConsensusKind, Genesis, GenesisValidator, Parameters, ValidatorName,
+    Consensus, ConsensusKind, Genesis, GenesisValidator, MembershipKind, Parameters, ValidatorName,
 };
 use pyralog_primitives::{Amount, TimestampMs};
 
@@ -13,7 +13,9 @@ fn new_text(consensus: ConsensusKind) -> String {
         chain_id: chain_id("dev-local"),
         time: TimestampMs::new(1_795_219_200_123),
         consensus,
-        membership: None,
+        membership: consensus
+            .has_attestations()
+            .then_some(MembershipKind::Members),
     })
 }
 
@@ -61,7 +63,7 @@ fn defaults_in_comments_match_defaults() {
         text.extend(validators_for(kind).iter().map(validator_toml));
         // Uncomments every `# key = value`.
         let uncomment = |line: &str| match line.strip_prefix("# ") {
-            Some(rest) if rest.contains(" = ") && !rest.contains("bootstrap") => rest.to_owned(),
+            Some(rest) if rest.contains(" = ") && !rest.contains(" = [") => rest.to_owned(),
             _ => line.to_owned(),
         };
         let lines: Vec<String> = text.lines().map(uncomment).collect();

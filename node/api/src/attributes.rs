@@ -38,14 +38,16 @@ pub fn attribute_text(attribute: &Attribute) -> Option<String> {
             let amount: Amount = borsh::from_slice(bytes).ok()?;
             Some(amount.get().to_string())
         }
-        "namespace" | "journal" | "rollup" | "auction" | "log" => decode::<Name>(bytes),
+        "namespace" | "journal" | "rollup" | "auction" | "log" | "database" => {
+            decode::<Name>(bytes)
+        }
         "account" => decode::<RollupAccountId>(bytes),
         "key" => {
             let key: Key = borsh::from_slice(bytes).ok()?;
             Some(key_text(&key))
         }
         "index" => decode::<LeafIndex>(bytes),
-        "count" => decode::<LeafCount>(bytes),
+        "count" | "needed" => decode::<LeafCount>(bytes),
         "proposal" => decode::<ProposalId>(bytes),
         "statement" => decode::<StatementId>(bytes),
         "option" => borsh::from_slice::<VoteOption>(bytes)

@@ -171,6 +171,7 @@ pub fn state_json(key: &StateKey, value: &[u8]) -> Option<Value> {
         StateKey::Entry { .. }
         | StateKey::JournalEntry { .. }
         | StateKey::JournalNode { .. }
+        | StateKey::Row { .. }
         | StateKey::AppHash => None,
     }
 }

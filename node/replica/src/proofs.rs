@@ -10,7 +10,7 @@ use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::receipt::Receipt;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Height, LeafIndex, TransactionId};
 use pyralog_store::{HistoryError, ReadError, Store};
@@ -47,6 +47,11 @@ impl StateReader for HistoricalState<'_> {
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, HistoryError> {
         self.store.get_at(key, self.height)
     }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), HistoryError> {
+        let view = self.store.view()?;
+        view.scan_rows_at(range, self.height, visit)
+    }
 }
 
 /// The state after the last durable block.
@@ -57,6 +62,10 @@ impl StateReader for LatestState<'_> {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, HistoryError> {
         Ok(self.0.get(key)?)
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), HistoryError> {
+        Ok(self.0.scan_rows(range, visit)?)
     }
 }
 

@@ -9,7 +9,7 @@ use pyralog_chain::{
 };
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::receipts_root;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue};
 use pyralog_primitives::{ByteCount, Height};
 use pyralog_store::{CommitError, Head, InitializeError, Options, ReadError, Store, TreeError};
@@ -26,6 +26,10 @@ impl StateReader for DurableState {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, ReadError> {
         self.0.get(key)
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), ReadError> {
+        self.0.scan_rows(range, visit)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Consistent reads of the state during commits.
 
 use pyralog_chain::StateReader;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_store::{ReadError, View};
 
@@ -13,5 +13,9 @@ impl StateReader for ViewReader {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, ReadError> {
         self.0.get(key)
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), ReadError> {
+        self.0.scan_rows(range, visit)
     }
 }

@@ -420,6 +420,19 @@ pub(crate) fn light_and_abci_body() -> TransactionBody {
     }
 }
 
+/// Returns a body with a command for a shared database.
+pub(crate) fn sql_body() -> TransactionBody {
+    let action = Action::Sql {
+        database: "freight".parse().unwrap(),
+        command: Bytes::new(vec![2; 33]).unwrap(),
+    };
+    TransactionBody {
+        actions: List::new(vec![action]).unwrap(),
+        work: None,
+        ..body()
+    }
+}
+
 /// Returns a light block in which one validator leaves, one joins and one changes its power. It shows the
 /// format, and does not verify.
 pub(crate) fn compact_light_block() -> pyralog_primitives::light_block::CompactLightBlock {
@@ -895,6 +908,11 @@ macro_rules! for_each_sample {
             "transaction_body_of_light_and_abci",
             TransactionBody,
             samples::light_and_abci_body()
+        );
+        $visit!(
+            "transaction_body_of_sql",
+            TransactionBody,
+            samples::sql_body()
         );
         $visit!(
             "compact_light_block",

@@ -13,7 +13,9 @@ use pyralog_api::{Hex, SubmitOutcome};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
-use pyralog_primitives::{Amount, Compute, GenesisHash, Height, Nonce, SecretKey};
+use pyralog_primitives::{Address, Amount, Compute, GenesisHash, Height, Nonce, SecretKey};
+
+use super::inserts::InsertTable;
 
 /// Fee limit of a transaction. The unused part is refunded.
 pub(super) const FEE_MAX: Amount = Amount::from_tokens(2);
@@ -69,10 +71,15 @@ impl Account {
         &self.key
     }
 
-    /// Signs one more transaction, after all signed ones.
+    /// Signs one more transaction with transfers, after all signed ones.
     pub(super) fn sign(&mut self, actions: Vec<Action>, terms: SigningContext) {
+        let compute = transfer_compute(&actions);
+        self.sign_with_compute((actions, compute), terms);
+    }
+
+    fn sign_with_compute(&mut self, actions: (Vec<Action>, Compute), terms: SigningContext) {
         let nonce = self.nonce + self.signed.len() as u64;
-        let transaction = sign_transaction(&self.key, Nonce::new(nonce), actions, terms);
+        let transaction = sign_with_compute(&self.key, Nonce::new(nonce), actions, terms);
         let text = Hex(transaction).to_string();
         self.signed.push_back(text.into_boxed_str());
     }
@@ -100,15 +107,23 @@ impl Accounts {
         self.ready = able.map(|(index, _)| index).collect();
     }
 
-    /// Signs `count` transfers of one unit on all cores, those of each account in the
-    /// order of nonces. Transfers that were signed before and not accepted are signed
-    /// again, because they may have expired.
-    pub(super) fn sign_transfers(&mut self, count: usize, terms: SigningContext) {
+    pub(super) fn addresses(&self) -> Vec<Address> {
+        let keys = self.all.iter().map(|account| account.key.public_key());
+        keys.map(|key| key.address()).collect()
+    }
+
+    /// Signs `count` transfers of one unit, or inserts into a table, on all cores. Transactions that were
+    /// signed before and not accepted are dropped, because they may have expired.
+    pub(super) fn sign_all(
+        &mut self,
+        count: usize,
+        table: Option<&InsertTable>,
+        terms: SigningContext,
+    ) {
         if self.all.is_empty() {
             return;
         }
-        let keys = self.all.iter().map(|account| account.key.public_key());
-        let addresses: Vec<_> = keys.map(|key| key.address()).collect();
+        let addresses = self.addresses();
         let each = count.div_ceil(self.all.len());
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         let share = self.all.len().div_ceil(threads);
@@ -126,7 +141,13 @@ impl Accounts {
                             continue;
                         }
                         for _ in 0..each {
-                            account.sign(vec![Action::Transfer { to, amount }], terms);
+                            match table.map(|table| table.insert(addresses[number * share + index]))
+                            {
+                                Some((action, compute)) => {
+                                    account.sign_with_compute((vec![action], compute), terms);
+                                }
+                                None => account.sign(vec![Action::Transfer { to, amount }], terms),
+                            }
                         }
                     }
                 });
@@ -195,14 +216,28 @@ impl Accounts {
     }
 }
 
-/// Signs a transaction with these actions.
+fn transfer_compute(actions: &[Action]) -> Compute {
+    Compute::new(TRANSACTION_COMPUTE + TRANSFER_COMPUTE * actions.len() as u64)
+}
+
+/// Signs a transaction with these transfers.
 pub(super) fn sign_transaction(
     key: &SecretKey,
     nonce: Nonce,
     actions: Vec<Action>,
     terms: SigningContext,
 ) -> Transaction {
-    let compute = TRANSACTION_COMPUTE + TRANSFER_COMPUTE * actions.len() as u64;
+    let compute = transfer_compute(&actions);
+    sign_with_compute(key, nonce, (actions, compute), terms)
+}
+
+/// Signs a transaction with these actions and this compute limit.
+pub(super) fn sign_with_compute(
+    key: &SecretKey,
+    nonce: Nonce,
+    (actions, compute_max): (Vec<Action>, Compute),
+    terms: SigningContext,
+) -> Transaction {
     let body = TransactionBody {
         version: Version::V1,
         genesis: terms.genesis,
@@ -211,7 +246,7 @@ pub(super) fn sign_transaction(
         valid_until: terms.valid_until,
         fee_max: FEE_MAX,
         tip: TIP,
-        compute_max: Compute::new(compute),
+        compute_max,
         actions: List::new(actions).expect("no more than one transaction holds"),
         work: None,
     };
@@ -229,7 +264,7 @@ mod tests {
         let key = |number| SecretKey::from_seed(&[number; 32]);
         let account = |number| Account::new(key(number), Nonce::new(0));
         let mut accounts = Accounts::new((0..count).map(account).collect());
-        accounts.sign_transfers(3 * usize::from(count), terms());
+        accounts.sign_all(3 * usize::from(count), None, terms());
         accounts
     }
 
@@ -293,7 +328,7 @@ mod tests {
         accounts.on_missing_response(&[0]);
         accounts.on_outcome(1, &accepted_outcome());
         assert_eq!(accounts.next_batch(2).senders, [1]);
-        accounts.sign_transfers(6, terms());
+        accounts.sign_all(6, None, terms());
         assert_eq!(accounts.next_batch(2).senders, [1]);
     }
 

@@ -43,6 +43,9 @@ pub(crate) struct LoadArgs {
         value_parser = clap::value_parser!(u32).range(1..=1000)
     )]
     pub(crate) levels: Vec<u32>,
+    /// Also measure single-row inserts into a new shared database
+    #[arg(long)]
+    pub(crate) inserts: bool,
     /// Duration of each open-loop phase, in seconds
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub(crate) seconds: u64,

@@ -32,6 +32,14 @@ pub(crate) enum LoadError {
     /// A transaction that funds the accounts was rejected.
     #[error("cannot fund the sending accounts: a transaction was rejected: {0}")]
     Funding(String),
+    /// The shared database could not be prepared.
+    #[error("cannot prepare the shared database: {0}")]
+    Sql(#[from] pyralog_sql::SqlError),
+    /// Inserts have failed in their blocks.
+    #[error(
+        "{sent} transactions are final, but the table has only {rows} rows; stop other clients, or start a new network"
+    )]
+    FailedInserts { sent: u64, rows: u64 },
     /// The hardware limit could not be measured.
     #[error(transparent)]
     HardwareLimit(#[from] CostsError),

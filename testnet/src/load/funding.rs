@@ -1,5 +1,6 @@
 //! Funds the sending accounts from the development accounts.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use jsonrpsee::http_client::HttpClient;
@@ -93,13 +94,16 @@ pub(super) async fn wait_until_none_pending(targets: &[Target]) -> Result<Height
     Err(LoadError::Pending(pending))
 }
 
-/// Returns `count` accounts with sufficient balance, and funds those that lack it. Waits
+/// Returns the accounts of these numbers with sufficient balance, and funds those that lack it. Waits
 /// until all responding nodes have the transfers.
-pub(super) async fn fund_accounts(targets: &[Target], count: u32) -> Result<Accounts, LoadError> {
+pub(super) async fn fund_accounts(
+    targets: &[Target],
+    numbers: Range<u32>,
+) -> Result<Accounts, LoadError> {
     let terms = signing_context(targets).await?;
     let first = targets.iter().find(|target| target.takes_load);
     let client = &first.expect("there is one who is offered transfers").client;
-    let keys: Vec<SecretKey> = (0..count).map(key).collect();
+    let keys: Vec<SecretKey> = numbers.map(key).collect();
     let share = keys.len().div_ceil(CONCURRENT_QUERIES_MAX);
     let mut asked = JoinSet::new();
     for (number, part) in keys.chunks(share).enumerate() {

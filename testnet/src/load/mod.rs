@@ -5,7 +5,8 @@
 //! 3. A closed-loop phase measures the sustainable rate: each client waits for the
 //!    response before it sends again.
 //! 4. Open-loop phases send percentages of that rate, by default 100 % and 200 %.
-//! 5. The report shows for each phase the offered, accepted, rejected and final
+//! 5. With `--inserts`, a last phase inserts single rows into a new shared database.
+//! 6. The report shows for each phase the offered, accepted, rejected and final
 //!    transfers, the time to finality, and the latency of reads.
 //!
 //! ```text
@@ -27,6 +28,7 @@ mod errors;
 mod finality;
 mod funding;
 mod hardware_limit;
+mod inserts;
 mod latencies;
 mod measurement;
 mod outcomes;
@@ -45,6 +47,8 @@ use tokio::runtime::{Builder, Runtime};
 
 pub(crate) use self::args::LoadArgs;
 pub(crate) use self::errors::LoadError;
+use self::inserts::{InsertTable, MEMBER_COUNT};
+use self::measurement::PhaseMeasurement;
 pub(crate) use self::report::Report;
 use self::senders::{Load, Senders};
 use self::targets::Target;
@@ -53,6 +57,8 @@ use self::targets::Target;
 const MEASURED_MAX: Duration = Duration::from_mins(2);
 /// Warm-up: the load starts this long before the measurement.
 const WARM_UP: Duration = Duration::from_secs(2);
+/// Name of the phase with inserts.
+const INSERTS: &str = "inserts";
 /// Timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 /// Maximum response size. Too low: a full block does not fit as JSON. Too high: a
@@ -69,13 +75,13 @@ pub(crate) fn run(args: &LoadArgs) -> Result<Report, LoadError> {
 
 async fn load(args: &LoadArgs) -> Result<Report, LoadError> {
     let targets = Target::all(args)?;
-    let accounts = funding::fund_accounts(&targets, args.accounts).await?;
+    let accounts = funding::fund_accounts(&targets, 0..args.accounts).await?;
     let kernel = hardware_limit::measure(funding::signing_context(&targets).await?)?;
     let measured = Duration::from_secs(args.seconds);
     let probe = measured.min(PROBE_DURATION_MAX);
     let idle = reads::start(urls(&targets), Duration::ZERO, probe);
     let idle = join_thread(idle).await?;
-    let mut senders = Senders::new(args, &targets, accounts);
+    let mut senders = Senders::new(args, &targets, accounts, None);
     let mut phases = Vec::new();
     if let Some(rate) = args.rate {
         let given = Load::OpenLoop { rate };
@@ -95,7 +101,33 @@ async fn load(args: &LoadArgs) -> Result<Report, LoadError> {
             phases.push(senders.measure(&name, load, measured).await?);
         }
     }
+    if args.inserts {
+        phases.push(measure_inserts(args, &targets, measured).await?);
+    }
     Ok(Report::new(&targets, kernel, idle, phases))
+}
+
+async fn measure_inserts(
+    args: &LoadArgs,
+    targets: &[Target],
+    measured: Duration,
+) -> Result<PhaseMeasurement, LoadError> {
+    let members = funding::fund_accounts(targets, u32::MAX - MEMBER_COUNT..u32::MAX).await?;
+    let table = InsertTable::create(targets, &members).await?;
+    let closed = Load::ClosedLoop {
+        callers: args.callers,
+    };
+    let load = args.rate.map_or(closed, |rate| Load::OpenLoop { rate });
+    let mut senders = Senders::new(args, targets, members, Some(&table));
+    let phase = senders.measure(INSERTS, load, measured).await?;
+    let (sent, rows) = (
+        phase.finality.phase_transactions,
+        table.row_count(&targets[0].client).await?,
+    );
+    if rows < sent {
+        return Err(LoadError::FailedInserts { sent, rows });
+    }
+    Ok(phase)
 }
 
 fn urls(targets: &[Target]) -> Vec<String> {

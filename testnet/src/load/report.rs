@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use pyralog_primitives::ByteCount;
 use pyralog_testnet::process_stats::peak_memory;
 
+use super::INSERTS;
 use super::hardware_limit::HardwareLimit;
 use super::latencies::{Latencies, Millis};
 use super::measurement::PhaseMeasurement;
@@ -178,7 +179,11 @@ impl Report {
 
     fn ratios(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes = self.nodes.len();
-        if let Some(best) = self.phases.iter().max_by_key(|phase| phase.goodput()) {
+        let (transfers, inserts) = match self.phases.split_last() {
+            Some((last, others)) if last.name == INSERTS => (others, Some(last)),
+            _ => (self.phases.as_slice(), None),
+        };
+        if let Some(best) = transfers.iter().max_by_key(|phase| phase.goodput()) {
             let (rate, limit) = (best.goodput(), self.hardware_limit.limit(nodes));
             writeln!(f, "highest final rate: {rate}/s, at {}", best.name)?;
             let share = ratio(
@@ -191,8 +196,15 @@ impl Report {
                 f,
                 "final rate ÷ hardware limit of {nodes} nodes, {limit}/s: {share}"
             )?;
+            if let Some(inserts) = inserts {
+                writeln!(
+                    f,
+                    "final inserts ÷ transfers: {}",
+                    ratio(inserts.goodput().into(), rate.into())
+                )?;
+            }
         }
-        let levels = self.phases.get(1..).unwrap_or_default();
+        let levels = transfers.get(1..).unwrap_or_default();
         if let (Some(once), Some(most)) = (
             levels.iter().find(|phase| phase.name == "100 %"),
             levels.last().filter(|phase| phase.name != "100 %"),
@@ -200,13 +212,13 @@ impl Report {
             let ratio = ratio(most.goodput().into(), once.goodput().into());
             writeln!(f, "final rate at {} ÷ {}: {ratio}", most.name, once.name)?;
         }
-        if let Some(most) = self.phases.last() {
+        if let Some(most) = transfers.last() {
             let busy = most.reads.latencies.permille(990);
             let idle = self.idle.latencies.permille(990);
             let times = ratio(busy.as_micros(), idle.as_micros());
             writeln!(f, "read p99 at {} ÷ idle: {times}", most.name)?;
         }
-        for phase in &self.phases {
+        for phase in transfers {
             if let Some(times) = self.received(phase) {
                 writeln!(f, "received ÷ unique bytes at {}: {times}", phase.name)?;
             }

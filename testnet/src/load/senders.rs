@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::accounts::Accounts;
 use super::args::LoadArgs;
 use super::finality::{AcceptedTransfer, measure_finality};
+use super::inserts::InsertTable;
 use super::measurement::{CpuUsage, PhaseMeasurement};
 use super::outcomes::Outcomes;
 use super::phase::{self, Phase, REQUEST_INTERVAL, Schedule};
@@ -35,11 +36,18 @@ pub(super) struct Senders<'a> {
     targets: &'a [Target],
     /// Groups of accounts, each with the index of the node that it sends to.
     groups: Vec<(usize, Accounts)>,
+    /// Table into which they insert; `None` if they send transfers.
+    table: Option<&'a InsertTable>,
 }
 
 impl<'a> Senders<'a> {
     /// Distributes the accounts over the loaded nodes.
-    pub(super) fn new(args: &'a LoadArgs, targets: &'a [Target], accounts: Accounts) -> Self {
+    pub(super) fn new(
+        args: &'a LoadArgs,
+        targets: &'a [Target],
+        accounts: Accounts,
+        table: Option<&'a InsertTable>,
+    ) -> Self {
         let offered = targets.iter().enumerate();
         let offered = offered.filter(|(_, target)| target.takes_load);
         let offered: Vec<usize> = offered.map(|(index, _)| index).collect();
@@ -49,6 +57,7 @@ impl<'a> Senders<'a> {
             args,
             targets,
             groups,
+            table,
         }
     }
 
@@ -111,7 +120,7 @@ impl<'a> Senders<'a> {
         let each = usize::try_from(each).unwrap_or(usize::MAX);
         let terms = funding::signing_context(self.targets).await?;
         for (_, accounts) in &mut self.groups {
-            accounts.sign_transfers(each, terms);
+            accounts.sign_all(each, self.table, terms);
         }
         Ok(())
     }

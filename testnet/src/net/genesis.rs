@@ -49,6 +49,12 @@ pub(crate) fn document(
         let address = development_key(index).public_key().address();
         text.push_str(&account_entry(&address, BALANCE));
     }
+    for validator in validators {
+        text.push_str(&account_entry(
+            &validator_key(net, *validator).public_key().address(),
+            BALANCE,
+        ));
+    }
     // Proof of work has only miners, and the machines of a zone share one key.
     let signers = validators
         .iter()
@@ -131,7 +137,7 @@ mod tests {
             let (_, genesis) = document(&net, kind, &validators(count), time).unwrap();
             assert!(genesis.is_development());
             assert_eq!(genesis.validators().len(), usize::from(count));
-            assert_eq!(genesis.accounts().len(), 10);
+            assert_eq!(genesis.accounts().len(), 10 + usize::from(count));
             assert_eq!(genesis.consensus().kind(), kind);
             let lifetime = genesis.parameters().transaction_lifetime_blocks_max;
             assert_eq!(lifetime.get(), 20_000);

@@ -120,6 +120,14 @@ impl Net {
         Ok(self.record.nodes[self.find(node)?].url())
     }
 
+    /// Returns the address of the SQL server of a node, which listens if `database.enabled` is set.
+    pub fn sql_address(&self, node: &str) -> Result<std::net::SocketAddr, NetError> {
+        Ok(addresses::socket(
+            self.record.nodes[self.find(node)?].ip,
+            addresses::SQL_PORT,
+        ))
+    }
+
     /// Returns the peer address of a node: `KEY@IP:PORT`.
     pub fn peer(&self, node: &str) -> Result<String, NetError> {
         Ok(self.record.nodes[self.find(node)?].peer())

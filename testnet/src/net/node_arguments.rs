@@ -14,7 +14,7 @@ use super::error::NetError;
 use super::names::{NodeName, Role};
 use super::options::{HASH_RATE, Options, signer_of};
 use super::record::Node;
-use super::secrets::validator_key;
+use super::secrets::{ACCOUNT_KEY, validator_key};
 
 /// Default settings. All nodes are on one machine, so the limits per address would
 /// prevent them from connecting. RPC clients are local too.
@@ -47,9 +47,12 @@ pub(crate) fn arguments(
     args.extend(["--genesis".to_owned(), path_to_text(&directory.genesis())?]);
     if signer.is_some() {
         args.extend(["--validator-key".to_owned(), node.name.to_string()]);
+    }
+    if node.name.role() == Role::Validator {
         args.extend([
             "--password-file".to_owned(),
             path_to_text(&directory.password())?,
+            format!("--account-key={ACCOUNT_KEY}"),
         ]);
     }
     if let Some(first) = signer.filter(|_| options.consensus == ConsensusKind::Zoned) {
@@ -164,6 +167,10 @@ mod tests {
         arguments(&nodes, at.unwrap(), &directory, &options).unwrap()
     }
 
+    fn is_setting(arg: &str) -> bool {
+        arg.contains('=') && !arg.starts_with("--")
+    }
+
     fn value<'a>(args: &'a [String], key: &str) -> Option<&'a str> {
         let mut values = args.iter().filter_map(|arg| arg.split_once('='));
         values.find(|(set, _)| *set == key).map(|(_, value)| value)
@@ -229,7 +236,7 @@ mod tests {
         assert_eq!(value(&args, "log.filter"), Some("a=b"));
         assert_eq!(value(&args, "p2p.allow_private_addresses"), Some("true"));
         let sets = args.iter().filter(|arg| *arg == "--set").count();
-        let settings = args.iter().filter(|arg| arg.contains('=')).count();
+        let settings = args.iter().filter(|arg| is_setting(arg)).count();
         assert_eq!(sets, settings);
     }
 
@@ -249,9 +256,7 @@ mod tests {
         let args = arguments_of(name, &[]);
         let preferred =
             |arg: &&String| DEFAULT_SETTINGS.iter().any(|(key, _)| arg.starts_with(key));
-        let own = args
-            .iter()
-            .filter(|arg| arg.contains('=') && !preferred(arg));
+        let own = args.iter().filter(|arg| is_setting(arg) && !preferred(arg));
         own.cloned().collect()
     }
 }

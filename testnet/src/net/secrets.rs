@@ -14,6 +14,8 @@ use super::names::{NetName, NodeName};
 
 /// Password of every keystore.
 pub(crate) const PASSWORD: &str = "development";
+/// Name of the key with which a validator node signs the commits of shared databases.
+pub(crate) const ACCOUNT_KEY: &str = "account";
 
 const VALIDATOR_KEY_CONTEXT: &str = "pyralog 2026-11-30 testnet validator key v1";
 const NODE_KEY_CONTEXT: &str = "pyralog 2026-11-30 testnet node key v1";

@@ -20,7 +20,7 @@ use super::options::{Options, ZONE_SIZE, signer_of};
 use super::process::{ProcessId, ProcessState};
 use super::record::{Node, Record, write_file_atomically};
 use super::rpc_client::client;
-use super::secrets::{PASSWORD, keystore, node_key_text, peer_key};
+use super::secrets::{ACCOUNT_KEY, PASSWORD, keystore, node_key_text, peer_key};
 
 /// Name of the node program.
 const PROGRAM: &str = "pyralog-node";
@@ -246,9 +246,16 @@ fn write_home(record: &Record, node: &Node, directory: &NetDirectory) -> Result<
     make_directory(&chain)?;
     let key = node_key_text(net, node.name);
     write_file_atomically(&chain.join("node.key"), &key, 0o600)?;
-    if let Some(signer) = signer_of(record.consensus, node.name) {
-        let keys = home.join("keys");
+    let keys = home.join("keys");
+    if node.name.role() == Role::Validator {
         make_directory(&keys)?;
+        write_file_atomically(
+            &keys.join(format!("{ACCOUNT_KEY}.json")),
+            &keystore(net, node.name)?,
+            0o600,
+        )?;
+    }
+    if let Some(signer) = signer_of(record.consensus, node.name) {
         let path = keys.join(format!("{}.json", node.name));
         write_file_atomically(&path, &keystore(net, signer)?, 0o600)?;
     }

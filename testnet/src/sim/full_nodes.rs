@@ -36,6 +36,7 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
             seed: pyralog_world::Seed::new(seed.get()),
             validators,
             transfers: TRANSFER_COUNT,
+            has_sql: true,
             has_faults: true,
             has_idle_work: true,
         };
@@ -70,12 +71,19 @@ impl fmt::Display for NodeSweepReport {
             served,
             lost,
             silenced,
+            sql_commits,
+            sql_conflicts,
         } = self.totals;
         writeln!(f, "  final blocks                       {heights:>12}")?;
         writeln!(f, "  restarts                           {restarts:>12}")?;
         writeln!(f, "  blocks with missing transactions   {fetched:>12}")?;
         writeln!(f, "  sync responses with final blocks   {served:>12}")?;
         writeln!(f, "  lost messages                      {lost:>12}")?;
+        writeln!(f, "  SQL commits                        {sql_commits:>12}")?;
+        writeln!(
+            f,
+            "  SQL conflicts                      {sql_conflicts:>12}"
+        )?;
         write!(f, "  abstentions after the loss of logs {silenced:>12}")
     }
 }

@@ -1,4 +1,4 @@
-//! Every consensus as processes: payments through faults, mining, recovery, and changes by governance.
+//! Every consensus as processes: payments and shared databases through faults, mining, recovery, and changes by governance.
 
 use pyralog_api::{Hex, PyralogClient};
 use pyralog_genesis::ConsensusKind;
@@ -9,13 +9,28 @@ use pyralog_testnet::{Account, eventually, with_test_timeout};
 use crate::membership::{Node, genesis_document, pass_proposals};
 use crate::nets::TestNet;
 use crate::payments::pay;
+use crate::shared::{connect, query, wait_for_rows};
 
 async fn survives_a_restart(kind: ConsensusKind) {
-    let mut test = TestNet::up(kind.as_str(), kind, 1).await;
-    pay(&test.net, "full-0", 1).await;
+    let mut test = TestNet::up_with(kind.as_str(), kind, 1, &["database.enabled=true"]).await;
+    let address = |node| test.net.sql_address(node).unwrap().to_string();
+    let (writer, reader) = (address("validator-0"), address("validator-3"));
+    let create = async {
+        query(
+            &connect(&writer, "pyralog").await,
+            "CREATE DATABASE freight WITH (shared)",
+        )
+        .await
+    };
+    tokio::join!(create, pay(&test.net, "full-0", 1)).0.unwrap();
     test.net.kill("validator-3").await.unwrap();
-    pay(&test.net, "validator-0", 1).await;
+    let define = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (7)";
+    let define = async { query(&connect(&writer, "freight").await, define).await };
+    tokio::join!(define, pay(&test.net, "validator-0", 1))
+        .0
+        .unwrap();
     test.net.restart("validator-3").await.unwrap();
+    wait_for_rows(&connect(&reader, "freight").await, "TABLE t", "7").await;
     test.assert_healthy().await;
     let status = test.net.status().await.unwrap().to_string();
     assert!(status.contains("\nfinal: "), "{status}");

@@ -58,7 +58,8 @@ async fn transfers_accepted_under_load_become_final_on_all_running_nodes() {
         assert!(said.contains("no response: 0 of "), "{said}");
         assert!(!said.contains("permanent"), "{said}");
         net.net.kill("validator-3").await.unwrap();
-        let said = load(net.base().path(), &["validator-1"]).await;
+        let said = load(net.base().path(), &["validator-1", "--inserts"]).await;
+        assert!(said.contains("final inserts ÷ transfers: "), "{said}");
         let [(everywhere, 3), (0, 0)] = finals(&said)[..] else {
             panic!("{said}");
         };

@@ -134,6 +134,12 @@ impl Node {
         node
     }
 
+    /// Starts a node again that has stopped.
+    pub(crate) async fn restart(&mut self, others: &[Node]) {
+        self.process = self.command.start().await.unwrap();
+        self.dial(others).await;
+    }
+
     async fn dial(&self, others: &[Node]) {
         for other in others
             .iter()

@@ -53,9 +53,20 @@ pub(crate) fn base() -> TempDir {
 impl TestNet {
     /// Starts four validators and this many full nodes.
     pub(crate) async fn up(name: &str, consensus: ConsensusKind, full_nodes: u8) -> Self {
+        Self::up_with(name, consensus, full_nodes, &[]).await
+    }
+
+    /// Like [`Self::up`], with settings for all nodes.
+    pub(crate) async fn up_with(
+        name: &str,
+        consensus: ConsensusKind,
+        full_nodes: u8,
+        settings: &[&str],
+    ) -> Self {
         let base = base();
         let options = Options {
             full_nodes,
+            settings: settings.iter().map(ToString::to_string).collect(),
             ..options(&base, name, consensus)
         };
         let net = Net::up(&options).await;

@@ -12,7 +12,7 @@ use pyralog_chain::{Application, Ledger, StateReader, Tip, genesis_state};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::state::{AccountState, ChainState, StateKey};
+use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Amount, ByteCount, Height};
 use pyralog_replica::Replica;
@@ -56,6 +56,11 @@ impl StateReader for Memory {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Infallible> {
         Ok(self.0.borrow().get(key).cloned())
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Infallible> {
+        range.scan(&self.0.borrow(), visit);
+        Ok(())
     }
 }
 

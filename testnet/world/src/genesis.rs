@@ -13,6 +13,8 @@ use pyralog_primitives::{
     Amount, BlockCount, Compute, Height, Nonce, ParameterValue, SecretKey, SignBytes, TimestampMs,
 };
 
+use crate::bank::CLIENTS;
+
 /// Time between two attempts of a miner, in microseconds.
 pub(crate) const MINING_SPAN: u64 = 50_000;
 /// Number of hashes in an attempt.
@@ -33,7 +35,7 @@ pub(crate) fn key(number: u8) -> SecretKey {
 /// Returns the genesis of a network whose validators have equal stakes.
 pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
     let account = |number: u8| Account {
-        address: key(SENDER_FIRST + number).public_key().address(),
+        address: key(number).public_key().address(),
         balance: Amount::from_tokens(1_000_000),
     };
     let validator = |number: u8| {
@@ -53,7 +55,10 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
         consensus: consensus(kind, validators),
         parameters: Parameters::default(),
         membership: kind.has_attestations().then(staking),
-        accounts: (0..SENDER_COUNT).map(account).collect(),
+        accounts: (SENDER_FIRST..SENDER_FIRST + SENDER_COUNT)
+            .chain(CLIENTS)
+            .map(account)
+            .collect(),
         validators: (0..validators)
             .filter(|_| kind != ConsensusKind::Pow)
             .map(validator)
@@ -118,17 +123,31 @@ pub(crate) fn transfer(genesis: &Genesis, number: u64) -> Transaction {
             amount: Amount::new(1),
         }
     };
+    sign(genesis, &sender, number / senders, action)
+}
+
+pub(crate) fn sign(
+    genesis: &Genesis,
+    sender: &SecretKey,
+    nonce: u64,
+    action: Action,
+) -> Transaction {
+    let compute = if matches!(action, Action::Sql { .. }) {
+        5_000_000
+    } else {
+        1_000_000
+    };
     let body = TransactionBody {
         version: Version::V1,
         genesis: genesis.hash(),
         sender: sender.public_key(),
-        nonce: Nonce::new(number / senders),
+        nonce: Nonce::new(nonce),
         valid_until: Height::new(900),
-        fee_max: Amount::from_tokens(1),
+        fee_max: Amount::from_tokens(100),
         tip: Amount::new(1),
-        compute_max: Compute::new(1_000_000),
+        compute_max: Compute::new(compute),
         actions: List::new(vec![action]).expect("one action is allowed"),
         work: None,
     };
-    body.sign(&sender).expect("the key is the sender's")
+    body.sign(sender).expect("the key is the sender's")
 }

@@ -23,9 +23,12 @@
 //! - Without Byzantine validators, no node is accused, reports any other warning, or
 //!   stops.
 //! - After all faults have ended, all transactions of clients become final on all nodes.
+//! - At the end, the tables of a shared database show each successful transaction once, and satisfy their
+//!   constraints. Without staking and mining, balances and burned fees add up to the initial supply.
 //!
 //! All random choices come from one [`Seed`], so a failed run can be replayed.
 
+mod bank;
 mod checks;
 mod fault;
 mod genesis;

@@ -1,7 +1,7 @@
 //! In-memory store of the durable chain.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,11 +10,12 @@ use pyralog_chain::{Ledger, StateReader, Tip, genesis_state};
 use pyralog_driver::Executor;
 use pyralog_forks::Headers;
 use pyralog_genesis::Genesis;
+use pyralog_primitives::action::Name;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::List;
-use pyralog_primitives::state::StateKey;
-use pyralog_primitives::transaction::Transaction;
+use pyralog_primitives::codec::{Canonical as _, List};
+use pyralog_primitives::receipt::Outcome;
+use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockCount, ByteCount, Height, TransactionId};
 use pyralog_sync::{FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX};
@@ -36,6 +37,11 @@ impl StateReader for State {
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Infallible> {
         Ok(self.0.borrow().get(key).cloned())
     }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Infallible> {
+        range.scan(&self.0.borrow(), visit);
+        Ok(())
+    }
 }
 
 /// Durable blocks and state of a node.
@@ -44,7 +50,8 @@ pub(crate) struct Store {
     state: State,
     tip: Tip,
     blocks: Vec<(Arc<Block>, Certificate)>,
-    transactions: BTreeSet<TransactionId>,
+    /// Final transactions, each with whether it succeeded.
+    transactions: BTreeMap<TransactionId, bool>,
 }
 
 /// Final block that is not durable yet.
@@ -63,7 +70,7 @@ impl Store {
             state: State(Rc::default()),
             tip: Tip::genesis(genesis, tree),
             blocks: Vec::new(),
-            transactions: BTreeSet::new(),
+            transactions: BTreeMap::new(),
         };
         store.write(&writes);
         store
@@ -84,10 +91,20 @@ impl Store {
         self.write(&pending.batch.write_set);
         self.tip = pending.tip;
         let CommitBatch {
-            block, certificate, ..
+            block,
+            certificate,
+            receipts,
+            ..
         } = pending.batch;
-        let ids = block.transactions.iter().map(Transaction::id);
-        self.transactions.extend(ids);
+        for receipt in receipts {
+            let is_applied = matches!(receipt.outcome, Outcome::Applied { .. });
+            let earlier = self.transactions.insert(receipt.transaction, is_applied);
+            assert!(
+                earlier.is_none(),
+                "two blocks have transaction {}",
+                receipt.transaction
+            );
+        }
         self.blocks.push((block, certificate));
     }
 
@@ -130,6 +147,37 @@ impl Store {
 
     /// Reports whether a transaction is in a durable block.
     pub(crate) fn is_final(&self, id: &TransactionId) -> bool {
-        self.transactions.contains(id)
+        self.transactions.contains_key(id)
+    }
+
+    /// Reports whether a transaction has succeeded in a durable block.
+    pub(crate) fn is_applied(&self, id: &TransactionId) -> bool {
+        self.transactions.get(id) == Some(&true)
+    }
+
+    /// Returns the keys and values of a shared database.
+    pub(crate) fn rows(&self, database: &Name) -> BTreeMap<Vec<u8>, StateValue> {
+        let range = RowRange {
+            database,
+            start: &[],
+            end: &[u8::MAX],
+            is_reverse: false,
+        };
+        let state = self.state.0.borrow();
+        range
+            .select(&state)
+            .map(|(key, value)| (key.to_vec(), value.clone()))
+            .collect()
+    }
+
+    /// Returns the sum of all balances and burned fees.
+    pub(crate) fn supply(&self) -> u128 {
+        let state = self.state.0.borrow();
+        let amounts = state.iter().filter_map(|(key, value)| match key {
+            StateKey::Account { .. } => Some(AccountState::decode(value).ok()?.balance),
+            StateKey::Chain => Some(ChainState::decode(value).ok()?.burned),
+            _ => None,
+        });
+        amounts.map(pyralog_primitives::Amount::get).sum()
     }
 }

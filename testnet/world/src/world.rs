@@ -17,12 +17,13 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{Address, Height, TransactionId};
 
+use crate::bank::{Bank, CLIENTS};
 use crate::checks::{InvariantViolation, SafetyChecker};
 use crate::fault::{self, FAULTS_END, Fault, Kind, Micros, UnsyncedOutcome};
 use crate::genesis::{MINING_SPAN, genesis, key, transfer};
 use crate::node::Node;
 use crate::rng::TestRng;
-use crate::store::Pending;
+use crate::store::{Pending, Store};
 
 /// Time limit of a simulation: all expected events have happened by then.
 const TIME_LIMIT: Micros = FAULTS_END + 60_000_000;
@@ -32,6 +33,8 @@ const EVENT_COUNT_MAX: u64 = 5_000_000;
 const DONE_CHECK_INTERVAL: u64 = 64;
 /// Interval at which clients resend transactions that are not final.
 const RESEND_SPAN: Micros = 700_000;
+/// Pause of the clients of the shared database. They send at the same time, so that they conflict.
+const SQL_SPAN: Micros = 1_300_000;
 /// Percentage of nodes that a transaction does not reach before the block that includes
 /// it.
 const GOSSIP_LOSS_PERCENT: u64 = 30;
@@ -55,6 +58,8 @@ pub struct Options {
     pub validators: u8,
     /// Number of transfers that clients send.
     pub transfers: u32,
+    /// Enables clients of a shared database.
+    pub has_sql: bool,
     /// Enables faults.
     pub has_faults: bool,
     /// Set if drivers get idle time, in which the signing guards make signatures durable.
@@ -93,6 +98,10 @@ pub struct Outcome {
     pub lost: usize,
     /// Heights at which a validator abstained because it had lost its logs.
     pub silenced: usize,
+    /// SQL transactions that succeeded.
+    pub sql_commits: usize,
+    /// SQL transactions that failed in their block.
+    pub sql_conflicts: usize,
 }
 
 impl AddAssign for Outcome {
@@ -103,6 +112,8 @@ impl AddAssign for Outcome {
         self.served += other.served;
         self.lost += other.lost;
         self.silenced += other.silenced;
+        self.sql_commits += other.sql_commits;
+        self.sql_conflicts += other.sql_conflicts;
     }
 }
 
@@ -115,6 +126,7 @@ pub fn run<E: Engine>(
     let mut world = World::new(options, kind, engine);
     world.start_all()?;
     world.run_events()?;
+    world.check_final_state(options.has_sql)?;
     world.outcome.heights =
         usize::try_from(world.safety_checker.max_height().get()).unwrap_or(usize::MAX);
     Ok(world.outcome)
@@ -150,6 +162,7 @@ struct World<E, F> {
     /// Starts and ends of faults, and actions of clients.
     scheduled_actions: BTreeMap<(Micros, u64), ScheduledAction>,
     transfers: BTreeMap<TransactionId, Transaction>,
+    bank: Bank,
     safety_checker: SafetyChecker,
     outcome: Outcome,
 }
@@ -159,6 +172,8 @@ enum ScheduledAction {
     StartFault(usize),
     EndFault(usize),
     SendTransfer(TransactionId),
+    /// A client of the shared database starts a transaction.
+    SendSql(u8),
 }
 
 impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
@@ -186,6 +201,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             has_idle_work: options.has_idle_work,
             scheduled_actions: BTreeMap::new(),
             transfers: BTreeMap::new(),
+            bank: Bank::default(),
             safety_checker: SafetyChecker::new(kind),
             outcome: Outcome::default(),
             genesis,
@@ -196,6 +212,9 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             world.transfers.insert(id, transaction);
             let at = world.chance.between(0, FAULTS_END);
             world.schedule_action(at, ScheduledAction::SendTransfer(id));
+        }
+        for client in CLIENTS.filter(|_| options.has_sql) {
+            world.schedule_action(0, ScheduledAction::SendSql(client));
         }
         for index in 0..world.faults.len() {
             let (from, until) = (world.faults[index].from, world.faults[index].until);
@@ -332,6 +351,45 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 Kind::Pause { .. } | Kind::Partition { .. } | Kind::Loss { .. } => {}
             },
             ScheduledAction::SendTransfer(id) => self.send_transfer(id)?,
+            ScheduledAction::SendSql(client) => self.send_sql(client)?,
+        }
+        Ok(())
+    }
+
+    fn send_sql(&mut self, client: u8) -> Result<(), InvariantViolation> {
+        let next = self.now + SQL_SPAN;
+        if next < FAULTS_END {
+            self.schedule_action(next, ScheduledAction::SendSql(client));
+        }
+        let store = &self.nodes[self.chance.index(self.nodes.len())].store;
+        let Some(transaction) =
+            self.bank
+                .next_transaction(client, (&self.genesis, store), &mut self.chance)
+        else {
+            return Ok(());
+        };
+        let id = transaction.id();
+        self.transfers.insert(id, transaction);
+        self.send_transfer(id)
+    }
+
+    /// Checks the state of each node after the last block.
+    fn check_final_state(&mut self, has_sql: bool) -> Result<(), InvariantViolation> {
+        let is_minting =
+            self.genesis.membership().is_some() || self.genesis.consensus().mining().is_some();
+        let supply = Store::new(&self.genesis).supply();
+        for (node, store) in self.nodes.iter().map(|node| &node.store).enumerate() {
+            let violation = |what| InvariantViolation::UnexpectedEvent { node, what };
+            if !is_minting && store.supply() != supply {
+                return Err(violation(format!(
+                    "the supply has changed from {supply} to {}",
+                    store.supply()
+                )));
+            }
+            if has_sql {
+                (self.outcome.sql_commits, self.outcome.sql_conflicts) =
+                    self.bank.check(store).map_err(violation)?;
+            }
         }
         Ok(())
     }

@@ -45,6 +45,7 @@ fn options(seed: u64) -> Options {
         seed: Seed::new(seed),
         validators: 4,
         transfers: 40,
+        has_sql: false,
         has_faults: true,
         has_idle_work: true,
     }
@@ -87,6 +88,7 @@ fn check_coverage(total: Outcome, silenced_min: usize) {
             served,
             lost,
             silenced,
+            ..
         } = total;
         assert!(heights > 500 && restarts > 50 && fetched > 50 && served > 50 && lost > 1000);
         assert!(silenced >= silenced_min);
@@ -99,8 +101,14 @@ fn pbft_network_never_forks() {
 }
 
 #[test]
-fn tendermint_network_never_forks() {
-    check_coverage(sweep(|_| {}, ConsensusKind::Tendermint, tendermint), 6);
+fn tendermint_network_keeps_equal_copies_of_a_shared_database() {
+    let total = sweep(
+        |options| options.has_sql = true,
+        ConsensusKind::Tendermint,
+        tendermint,
+    );
+    check_coverage(total, 6);
+    assert!(seeds().count() <= 10 || (total.sql_commits > 200 && total.sql_conflicts > 50));
 }
 
 #[test]
@@ -119,7 +127,11 @@ fn raft_network_never_forks() {
 
 /// The chain forks, but no two nodes finalize different blocks.
 fn sweep_forks(kind: ConsensusKind) {
-    let total = sweep(|options| options.transfers = 20, kind, |_| AnyEngine::Idle);
+    let total = sweep(
+        |options| (options.transfers, options.has_sql) = (20, kind == ConsensusKind::Pos),
+        kind,
+        |_| AnyEngine::Idle,
+    );
     println!("{total:?}");
     // Under `pow`, few nodes fall behind by all confirmations and need block sync.
     assert!(

@@ -72,6 +72,7 @@ impl<'a> BatchSubmitter<'a> {
         let actions = vec![action(&self.rollup.name, RollupAction::SubmitBatch(batch))];
         let request = TransactionRequest {
             sender: self.key.public_key(),
+            variable_compute: pyralog_primitives::Compute::new(0),
             actions: List::new(actions).expect("one action is not too many"),
             tip: Amount::ZERO,
             effort: None,

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod archive;
+mod chain;
 mod clients;
 mod concurrency;
 mod engines;
@@ -17,6 +18,7 @@ mod login;
 mod monitor;
 mod privileges;
 mod serializable;
+mod shared;
 mod statements;
 
 use std::net::SocketAddr;
@@ -36,6 +38,8 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 struct Server {
     address: SocketAddr,
     database: Database,
+    /// Database to which clients connect.
+    name: &'static str,
     stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
@@ -58,6 +62,7 @@ impl Server {
         Self {
             address,
             database,
+            name: "pyralog",
             stop,
             task,
         }
@@ -69,18 +74,29 @@ impl Server {
     }
 
     async fn connect(&self) -> Client {
-        connect(self.address.port()).await.unwrap().0
+        connect_to(self.address.port(), "alice", self.name)
+            .await
+            .unwrap()
+            .0
     }
 }
 
 /// Connects to a server. The task ends when the connection is closed.
 async fn connect(port: u16) -> Result<(Client, JoinHandle<()>), tokio_postgres::Error> {
+    connect_to(port, "alice", "pyralog").await
+}
+
+async fn connect_to(
+    port: u16,
+    user: &str,
+    database: &str,
+) -> Result<(Client, JoinHandle<()>), tokio_postgres::Error> {
     let mut config = Config::new();
     config
         .host("127.0.0.1")
         .port(port)
-        .user("alice")
-        .dbname("pyralog");
+        .user(user)
+        .dbname(database);
     let (client, connection) = config.connect(NoTls).await?;
     let task = tokio::spawn(async move {
         // The client gets the error too.

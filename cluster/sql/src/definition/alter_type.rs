@@ -178,7 +178,19 @@ impl Change<'_> {
                     columns.push(index);
                 }
             }
-            if !columns.is_empty() {
+            let mut has_index = false;
+            for column in changed
+                .indexes
+                .iter_mut()
+                .flat_map(|index| &mut index.columns)
+            {
+                if let crate::catalog::IndexTerm::Expression(_, column_type) = &mut column.term
+                    && let Some(replaced) = replace_type(column_type, &old, &new)
+                {
+                    (*column_type, has_index) = (replaced, true);
+                }
+            }
+            if has_index || !columns.is_empty() {
                 self.replace_enum_columns(&table, changed, &columns, is_renamed, &new)?;
             }
         }

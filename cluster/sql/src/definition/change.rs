@@ -110,6 +110,9 @@ impl<'a> Change<'a> {
             let next = self.catalog.next_id();
             self.catalog.replace_next_id(if self.is_temporary {
                 self.writes.next_temporary_id()
+            } else if self.catalog.is_shared {
+                // Every node repeats the statement, and must choose the same ids.
+                next
             } else {
                 self.base.session.reserve_object_ids(next)?
             });
@@ -277,6 +280,26 @@ impl<'a> Change<'a> {
         }
         self.catalog.set_access(id, None);
         self.write(RowId::new(RowKind::Access, id), None)
+    }
+
+    /// Makes a new column private.
+    pub(super) fn set_readers(
+        &mut self,
+        table: ObjectId,
+        column: ColumnPosition,
+        role: ObjectId,
+    ) -> Result<(), SqlError> {
+        if !self.catalog.is_shared || table.is_temporary() {
+            let hint = "Only tables of shared databases have private columns.";
+            return Err(SqlError::unsupported("PRIVATE in this table").with_hint(hint));
+        }
+        self.catalog.set_readers(table, column, role);
+        let row = RowId {
+            kind: RowKind::Readers,
+            id: table,
+            part: column.get() + 1,
+        };
+        self.write(row, Some(&StoredDefinition::Readers(role.get())))
     }
 
     /// Sets or removes a comment.

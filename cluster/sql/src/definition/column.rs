@@ -131,6 +131,10 @@ impl Change<'_> {
             column.is_nullable = false;
             column.generation = Some(self.identity(table, &column, position, *is_always, options)?);
         }
+        if let Some(readers) = &syntax.readers {
+            let role = self.find_role(readers)?;
+            self.set_readers(table.id, position, role)?;
+        }
         table.columns.push(column);
         Ok(position)
     }

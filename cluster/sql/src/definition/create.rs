@@ -151,7 +151,12 @@ impl Change<'_> {
         };
         self.catalog
             .check_privileges(self.role(), source.id, Privileges::SELECT)?;
-        for (_, column) in source.visible_columns() {
+        let private: Vec<_> = self.catalog.private_columns(&source).collect();
+        for (position, column) in source.visible_columns() {
+            if let Some((_, readers)) = private.iter().find(|(private, _)| *private == position) {
+                let copied = u16::try_from(table.columns.len()).unwrap_or(u16::MAX);
+                self.set_readers(table.id, ColumnPosition::new(copied), *readers)?;
+            }
             let mut copy = Column::new(column.name.clone(), column.column_type.clone());
             copy.is_nullable = column.is_nullable;
             if like.includes("defaults") {
@@ -278,6 +283,12 @@ impl Change<'_> {
         let (environment, writes) = self.parts();
         let prepared = prepare_query(&syntax.query, &[], &environment)?;
         prepared.check_accesses(&environment)?;
+        // This node would have the values in a public column, and all others NULL.
+        if !id.is_temporary() && prepared.reads_private_tables(environment.catalog) {
+            return Err(SqlError::unsupported(
+                "CREATE TABLE AS from a table with private columns",
+            ));
+        }
         let mut table = Table::new(id, schema, syntax.name.name.clone());
         if syntax.columns.len() > prepared.columns().len() {
             let message = "too many column names were specified";

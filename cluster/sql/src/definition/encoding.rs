@@ -42,6 +42,8 @@ pub(super) enum StoredDefinition {
     Comment(String),
     Role(StoredRole),
     Access(StoredAccess),
+    /// Role whose members can read a private column.
+    Readers(u32),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -345,7 +347,7 @@ impl StoredDefinition {
                 catalog.set_access(id, Some(stored.load()));
                 Ok(())
             }
-            Self::Comment(_) => return Err(corrupt()),
+            Self::Comment(_) | Self::Readers(_) => return Err(corrupt()),
         };
         added.map_err(|_| corrupt())
     }

@@ -38,6 +38,7 @@ pub(super) enum RowKind {
     Comment,
     Role,
     Access,
+    Readers,
 }
 
 /// Place of a definition.
@@ -45,7 +46,7 @@ pub(super) enum RowKind {
 pub(super) struct RowId {
     pub(super) kind: RowKind,
     pub(super) id: ObjectId,
-    /// 0, or for the comment on a column its number, from 1.
+    /// 0, or for a property of a column its number, from 1.
     pub(super) part: u16,
 }
 
@@ -63,6 +64,7 @@ impl RowId {
             RowKind::Comment => 4,
             RowKind::Role => 5,
             RowKind::Access => 6,
+            RowKind::Readers => 7,
         };
         [
             Datum::Int2(kind),
@@ -102,7 +104,7 @@ fn definition_schema(origin: &Origin) -> Schema {
 }
 
 /// Returns the key of a schema in the table of schemas.
-fn schema_key(hash: Hash) -> Vec<u8> {
+pub(crate) fn schema_key(hash: Hash) -> Vec<u8> {
     let mut key = prefix(TableId::SCHEMAS.get());
     let hash = Datum::Bytea(hash.as_bytes().as_slice().into());
     key.push(&hash, ColumnOrder::ASCENDING);
@@ -207,6 +209,11 @@ fn load_row(columns: &[u8], catalog: &mut Catalog) -> Result<(), SqlError> {
         StoredDefinition::Comment(comment) => {
             let column = part.checked_sub(1).map(ColumnPosition::new);
             catalog.set_comment(id, column, Some(&comment));
+            Ok(())
+        }
+        StoredDefinition::Readers(role) => {
+            let column = ColumnPosition::new(part.checked_sub(1).ok_or_else(corrupt)?);
+            catalog.set_readers(id, column, ObjectId::new(role));
             Ok(())
         }
         definition => definition.load(id, catalog),

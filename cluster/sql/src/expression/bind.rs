@@ -57,6 +57,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) role: ObjectId,
     /// Whether this is the query of a view, whose schemas need no privileges.
     pub(crate) is_view: bool,
+    /// Set for a view or an expression of a shared database, which other members evaluate in their sessions.
+    pub(crate) is_shared_definition: bool,
     /// Path by which a printed definition finds its objects, if it is not that of the environment.
     pub(crate) printed_path: Option<&'a SearchPath>,
     /// Relations that the statement uses.
@@ -165,6 +167,7 @@ impl<'a> Binder<'a> {
             size: Cell::new(0),
             role: environment.session.role(),
             is_view: false,
+            is_shared_definition: false,
             printed_path: None,
             accesses: RefCell::default(),
         }
@@ -175,6 +178,7 @@ impl<'a> Binder<'a> {
         Self {
             role: ObjectId::SUPERUSER,
             is_view: true,
+            is_shared_definition: environment.catalog.is_shared,
             ..Self::new(environment, Vec::new())
         }
     }

@@ -29,6 +29,7 @@ pub(crate) const CAST: Function = internal("cast", true, |invocation, arguments|
 /// Application of a length or precision in a cast: long texts are cut.
 pub(crate) const CUT: Function = internal("cut", true, |invocation, arguments| {
     let types = invocation.types;
+    charge_padding(invocation, &arguments[0])?;
     let cut = cut(&arguments[0], &types.result, types.modifier);
     apply_modifier(cut, &types.result, types.modifier)
 });
@@ -36,8 +37,28 @@ pub(crate) const CUT: Function = internal("cut", true, |invocation, arguments| {
 /// Application of a length or precision in an assignment: long texts are errors.
 pub(crate) const FIT: Function = internal("fit", true, |invocation, arguments| {
     let types = invocation.types;
+    charge_padding(invocation, &arguments[0])?;
     apply_modifier(arguments[0].clone(), &types.result, types.modifier)
 });
+
+/// Charges for the spaces that `char(n)` adds to a value.
+fn charge_padding(
+    invocation: &super::evaluate::Invocation<'_>,
+    datum: &Datum,
+) -> Result<(), SqlError> {
+    let (sql_type, count) = match (&invocation.types.result, datum) {
+        (SqlType::Array(element), Datum::Array(array)) => (&**element, array.elements().len()),
+        (sql_type, _) => (sql_type, 1),
+    };
+    match invocation.types.modifier.to_column_type(sql_type) {
+        Some(ColumnType::Char(limit)) => invocation
+            .evaluator
+            .run
+            .budget
+            .charge_value(limit.get().saturating_mul(count)),
+        _ => Ok(()),
+    }
+}
 
 /// Applies the length or precision of a column to a value of its type.
 pub(crate) fn apply_modifier(

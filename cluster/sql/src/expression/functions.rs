@@ -81,6 +81,8 @@ pub(super) fn is_system_function(name: &str) -> bool {
         "nextval",
         "obj_description",
         "prove",
+        "prove_row",
+        "publish_key",
         "row_security_active",
         "session_user",
         "set_config",

@@ -25,6 +25,9 @@ function archive_history(text,int8) int8 v
 function archive_history(text,timestamptz) int8 v
 function backup(text) int8 v
 function prove(int8) bytea v
+function prove_row(bytea) bytea v
+function prove_row(bytea,_text) bytea v
+function publish_key() void v
 function prove(int8,_text) bytea v nullable
 function prove(int8,_text,bool) bytea v nullable
 function prove(int8,_text,bool,bool) bytea v nullable

@@ -7,9 +7,14 @@ use super::Expression;
 use super::evaluate::Evaluator;
 use crate::SqlState;
 use crate::datum::Datum;
-use crate::query::{EmptyStorage, Run};
+use crate::query::{EmptyStorage, Run, datum_bytes};
 use crate::session::{Environment, NoSystemRelations, Session};
 use crate::sql_error::SqlError;
+
+/// Work for folding an expression, and for each of its parts. Too low: constants are computed for each row. Too
+/// high: a short text takes much time and memory before the limits of its statement apply.
+const FOLDING_UNITS: usize = 64;
+const PART_UNITS: usize = 16;
 
 /// Session for functions that need none.
 struct NoSession;
@@ -31,7 +36,17 @@ pub(crate) fn simplify(expression: &mut Expression) -> Result<(), SqlError> {
         session: &NoSession,
         system: &NoSystemRelations,
     };
-    let run = Run::for_constants();
+    let mut units = FOLDING_UNITS;
+    expression.contains(&mut |part| {
+        units += PART_UNITS
+            + if let Expression::Constant(datum) = part {
+                datum_bytes(datum) / 16
+            } else {
+                0
+            };
+        false
+    });
+    let run = Run::for_folding(units);
     let evaluator = Evaluator {
         environment: &environment,
         run: &run,

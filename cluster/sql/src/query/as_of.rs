@@ -17,7 +17,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::plan::RowVersions;
 use crate::SqlState;
-use crate::catalog::{Name, Table};
+use crate::catalog::{Catalog, Name, Table};
 use crate::expression::Expression;
 use crate::sql_error::SqlError;
 
@@ -42,12 +42,16 @@ pub(crate) struct PointInTime {
 
 impl PointInTime {
     /// Returns the versions of a table that a scan reads.
-    pub(super) fn versions(self, table: &Table) -> Result<RowVersions, SqlError> {
+    pub(super) fn versions(
+        self,
+        table: &Table,
+        catalog: &Catalog,
+    ) -> Result<RowVersions, SqlError> {
         let name = &table.name;
         if table.id.is_temporary() {
             return Err(no_temporary_history(name));
         }
-        let (message, hint) = match (table.id.is_external(), self.is_height) {
+        let (message, hint) = match (table.id.is_external() || catalog.is_shared, self.is_height) {
             (true, true) | (false, false) => return Ok(RowVersions::AsOf(self.expression)),
             (true, false) => (
                 format!("AS OF VERSION and AS OF TIMESTAMP are not supported for table \"{name}\""),
@@ -55,7 +59,7 @@ impl PointInTime {
             ),
             (false, true) => (
                 format!("AS OF HEIGHT is not supported for table \"{name}\""),
-                "Use AS OF VERSION or AS OF TIMESTAMP. Only external tables have heights.",
+                "Use AS OF VERSION or AS OF TIMESTAMP. Only external and shared tables have heights.",
             ),
         };
         Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_hint(hint))

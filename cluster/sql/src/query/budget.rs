@@ -97,6 +97,9 @@ pub struct Limits {
     pub value_bytes: usize,
     /// Memory that the statement shares with others.
     pub pool: Option<MemoryPool>,
+    /// Work of all finished executions with these limits, which counts towards `work_units`. A definition has
+    /// several executions.
+    pub total_work: Option<Arc<AtomicUsize>>,
 }
 
 impl Default for Limits {
@@ -106,6 +109,7 @@ impl Default for Limits {
             memory_bytes: 256 << 20,
             value_bytes: 64 << 20,
             pool: None,
+            total_work: None,
         }
     }
 }
@@ -138,13 +142,23 @@ fn exceeded(what: &str, limit: usize) -> SqlError {
 }
 
 impl Budget {
-    pub(crate) fn new(limits: Limits) -> Self {
+    pub(crate) fn new(mut limits: Limits) -> Self {
+        if let Some(total) = &limits.total_work {
+            limits.work_units = limits
+                .work_units
+                .saturating_sub(total.load(Ordering::Relaxed));
+        }
         Self {
             work: Cell::new(0),
             next_check: Cell::new(UNITS_BETWEEN_CHECKS),
             memory: Arc::default(),
             limits,
         }
+    }
+
+    /// Reports whether someone pays for the work, so that costs must be those of the worst case.
+    pub(crate) fn is_metered(&self) -> bool {
+        self.limits.total_work.is_some()
     }
 
     pub(crate) fn set_work_limit(&mut self, units: usize) {
@@ -195,6 +209,18 @@ impl Budget {
         };
         reservation.add(bytes)?;
         Ok(reservation)
+    }
+}
+
+impl Drop for Budget {
+    fn drop(&mut self) {
+        if let Some(total) = &self.limits.total_work {
+            let work = self
+                .work
+                .get()
+                .min(self.limits.work_units.saturating_add(1));
+            total.fetch_add(work, Ordering::Relaxed);
+        }
     }
 }
 

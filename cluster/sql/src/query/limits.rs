@@ -59,7 +59,7 @@ pub(crate) fn tokenize(text: &str) -> Result<Vec<TokenWithSpan>, SqlError> {
     replace_tokens(&mut tokens);
     mark_distinct(&mut tokens);
     super::as_of::mark_versions(&mut tokens);
-    check_chains(tokens.iter().map(|token| &token.token))?;
+    check_chains(tokens.iter().map(|token| &token.token), CHAIN_LENGTH_MAX)?;
     Ok(tokens)
 }
 
@@ -136,7 +136,6 @@ fn can_nest(token: &Token) -> bool {
             | Token::Comma
             | Token::Period
             | Token::RParen
-            | Token::Eq
             | Token::Number(..)
             | Token::SingleQuotedString(_)
             | Token::Placeholder(_)
@@ -241,53 +240,102 @@ fn syntax_error(message: &str) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error: {message}"))
 }
 
+/// Checks that the syntax tree of a text is at most this deep.
+pub(crate) fn check_depth(text: &str, depth_max: usize) -> Result<(), SqlError> {
+    check_chains(tokenize(text)?.iter().map(|token| &token.token), depth_max)
+}
+
+/// Depth of a part of the text between parentheses, brackets, or `CASE` and `END`.
+#[derive(Clone, Copy, Default)]
+struct Level {
+    is_case: bool,
+    /// Depth of the current chain of operators.
+    chain: usize,
+    /// Depth of the deepest chain before it.
+    earlier: usize,
+    /// Number of set operations, whose chain goes on after commas and clauses.
+    set_operations: usize,
+}
+
+impl Level {
+    fn depth(self) -> usize {
+        self.chain.max(self.earlier) + self.set_operations
+    }
+
+    fn end_chain(&mut self) {
+        self.earlier = self.earlier.max(std::mem::take(&mut self.chain));
+    }
+}
+
 /// Checks that no part of the text has more operators than the stack allows.
-fn check_chains<'a>(tokens: impl Iterator<Item = &'a Token>) -> Result<(), SqlError> {
-    // Counts of the enclosing parentheses.
-    let mut outer = Vec::new();
-    let mut count = 0_usize;
-    let mut is_interval = false;
+fn check_chains<'a>(
+    tokens: impl Iterator<Item = &'a Token>,
+    depth_max: usize,
+) -> Result<(), SqlError> {
+    let (mut outer, mut level) = (Vec::new(), Level::default());
+    let mut previous = Keyword::NoKeyword;
     for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
+        let keyword = match token {
+            Token::Word(word) => word.keyword,
+            _ => Keyword::NoKeyword,
+        };
         // The parser calls itself for each INTERVAL, and does not count them.
-        let was_interval = is_interval;
-        is_interval = matches!(token, Token::Word(word) if word.keyword == Keyword::INTERVAL);
-        if is_interval && was_interval {
+        if (std::mem::replace(&mut previous, keyword), keyword)
+            == (Keyword::INTERVAL, Keyword::INTERVAL)
+        {
             return Err(syntax_error("at or near \"interval\""));
         }
-        match token {
-            Token::LParen => {
-                outer.push(count);
-                count = 0;
+        let mut close = |level: &mut Level| {
+            let inner = std::mem::replace(level, outer.pop().unwrap_or_default());
+            level.chain = level.chain.max(inner.depth()) + 1;
+            inner.is_case
+        };
+        match (token, keyword) {
+            // A column may have the name `case`, and no `END`.
+            (Token::RParen | Token::RBracket, _) => while close(&mut level) {},
+            (_, Keyword::END) if level.is_case => _ = close(&mut level),
+            (Token::LParen | Token::LBracket, _) | (_, Keyword::CASE) => {
+                outer.push(std::mem::take(&mut level));
+                level.is_case = keyword == Keyword::CASE;
                 if outer.len() > NESTING_MAX {
                     return Err(super::bind::too_complex());
                 }
             }
-            Token::RParen => count = outer.pop().unwrap_or(0) + 1,
-            Token::Comma | Token::SemiColon => count = 0,
-            Token::Word(word) => match word.keyword {
-                // A condition or result ends here.
-                Keyword::WHEN | Keyword::THEN | Keyword::ELSE | Keyword::WHERE | Keyword::FROM => {
-                    count = 0;
-                }
+            (Token::SemiColon, _) if outer.is_empty() => level = Level::default(),
+            (Token::Comma | Token::SemiColon, _) => level.end_chain(),
+            (_, Keyword::WHEN | Keyword::THEN | Keyword::ELSE | Keyword::WHERE | Keyword::FROM) => {
+                level.end_chain();
+            }
+            (_, Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT) => level.set_operations += 1,
+            (
+                _,
                 Keyword::AND
                 | Keyword::OR
+                | Keyword::XOR
                 | Keyword::IS
                 | Keyword::LIKE
                 | Keyword::ILIKE
+                | Keyword::SIMILAR
+                | Keyword::REGEXP
+                | Keyword::RLIKE
+                | Keyword::OVERLAPS
+                | Keyword::NOTNULL
                 | Keyword::IN
                 | Keyword::BETWEEN
                 | Keyword::AT
                 | Keyword::COLLATE
-                | Keyword::UNION
-                | Keyword::INTERSECT
-                | Keyword::EXCEPT
-                | Keyword::JOIN => count += 1,
-                _ => {}
-            },
-            Token::Number(..) | Token::SingleQuotedString(_) | Token::Placeholder(_) => {}
-            _ => count += 1,
+                | Keyword::JOIN,
+            ) => level.chain += 1,
+            (
+                Token::Word(_)
+                | Token::Number(..)
+                | Token::SingleQuotedString(_)
+                | Token::Placeholder(_),
+                _,
+            ) => {}
+            _ => level.chain += 1,
         }
-        if count > CHAIN_LENGTH_MAX {
+        if level.depth() > depth_max {
             return Err(super::bind::too_complex());
         }
     }

@@ -99,7 +99,7 @@ pub(crate) enum RowVersions {
 }
 
 /// Count of system columns after those of a table.
-pub(crate) const SYSTEM_COLUMN_COUNT: usize = 3;
+pub(crate) const SYSTEM_COLUMN_COUNT: usize = 4;
 
 /// Way to the rows of a table.
 #[derive(Clone, Debug)]

@@ -120,6 +120,7 @@ pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepar
         search_path: &view.search_path,
         ..*environment
     };
+    environment.session.charge_binding(&view.query)?;
     let query = crate::syntax::parse_query(&view.query)?;
     let binder = Binder::of_definition(&environment);
     prepare_with(&query, binder, BoundQuery::finish_types)
@@ -252,6 +253,15 @@ impl Prepared {
     pub(crate) fn reads_temporary_relations(&self) -> bool {
         let mut accesses = self.accesses.iter();
         accesses.any(|access| access.relation.is_temporary())
+    }
+
+    /// Reports whether the query reads a table that has private columns.
+    pub(crate) fn reads_private_tables(&self, catalog: &crate::catalog::Catalog) -> bool {
+        let mut tables = self
+            .accesses
+            .iter()
+            .filter_map(|access| catalog.table(access.relation));
+        tables.any(|table| catalog.private_columns(table).next().is_some())
     }
 
     /// Checks the privileges on the relations that the query uses.

@@ -116,13 +116,38 @@ impl Run {
             memory_bytes: 1 << 20,
             value_bytes: 1 << 20,
             pool: None,
+            total_work: None,
         };
         Self::new(Vec::new(), limits)
     }
 
-    /// Returns a compiled regular expression.
-    pub(crate) fn regex(&self, pattern: &str, flags: Flags) -> Result<Arc<Regex>, SqlError> {
-        self.regexes.borrow_mut().get(pattern, flags)
+    /// Like [`Self::for_constants`], with at most this much work.
+    pub(crate) fn for_folding(work_units: usize) -> Self {
+        let limits = Limits {
+            work_units,
+            memory_bytes: 1 << 20,
+            value_bytes: 1 << 20,
+            pool: None,
+            total_work: Some(Arc::default()),
+        };
+        Self::new(Vec::new(), limits)
+    }
+
+    /// Returns a compiled regular expression for this text.
+    pub(crate) fn regex(
+        &self,
+        pattern: &str,
+        flags: Flags,
+        subject: &str,
+    ) -> Result<Arc<Regex>, SqlError> {
+        let budget = self.budget.is_metered().then_some(&self.budget);
+        if let Some(budget) = budget {
+            // Finding all matches can take quadratic time.
+            budget.charge(subject.len().saturating_mul(4 + subject.len() / 64))?;
+        }
+        self.regexes.borrow_mut().get(pattern, flags, &|units| {
+            budget.map_or(Ok(()), |budget| budget.charge(units))
+        })
     }
 
     /// Starts the execution of a subquery.

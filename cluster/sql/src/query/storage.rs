@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{ControlFlow, RangeInclusive};
 
-use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
+use pyralog_primitives::{Address, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, TransactionNumber, push_value};
 
 use crate::catalog::{Index, IndexTerm, Table, index_entry_key, row_key};
@@ -16,6 +16,8 @@ use crate::datum::Datum;
 pub struct StoredRow<'a> {
     /// Record that wrote it; `None` for a row that only this transaction sees.
     pub version: Option<LeafIndex>,
+    /// Account that signed this version, in a shared database.
+    pub signer: Option<Address>,
     /// Values of the columns in the order of the [`Table`], as in
     /// [`NewRow::values`](crate::command::NewRow::values). Columns that are newer than the row are
     /// missing.
@@ -311,6 +313,7 @@ impl Storage for MemoryStorage {
         if let Some(columns) = self.rows.get(key) {
             visit(StoredRow {
                 version: None,
+                signer: None,
                 columns,
             });
         }
@@ -324,7 +327,14 @@ impl Storage for MemoryStorage {
     ) -> Result<(), StorageError> {
         visit_range(&self.rows, range, |key, columns| {
             let version = None;
-            visit(key, StoredRow { version, columns })
+            visit(
+                key,
+                StoredRow {
+                    version,
+                    signer: None,
+                    columns,
+                },
+            )
         });
         Ok(())
     }

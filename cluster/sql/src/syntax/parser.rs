@@ -70,7 +70,11 @@ impl<'d> Parser<'d> {
 
     pub(super) fn syntax(&self, node: Node) -> Syntax {
         let depth = self.depth;
-        Syntax { node, depth }
+        Syntax {
+            node,
+            depth,
+            text: None,
+        }
     }
 
     /// Returns the error for an unexpected token.

@@ -7,6 +7,7 @@ use super::parser::Parser;
 use super::{DoBlock, LockStrength, LockWait, Node, Syntax};
 use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
+use crate::shared::SchemaChanges;
 use crate::sql_error::SqlError;
 
 /// Command that the session executes itself.
@@ -116,6 +117,8 @@ pub enum SessionCommand {
     Copy(CopyCommand),
     /// `DO`
     Do(DoBlock),
+    /// `CREATE DATABASE … WITH (shared)`
+    CreateSharedDatabase(Name, SchemaChanges),
 }
 
 /// Modes of a transaction; `None` for those that the statement does not mention.
@@ -211,6 +214,9 @@ pub enum CopySource {
 impl Parser<'_> {
     /// Parses a command of the session; `None` if this is another statement.
     pub(super) fn session_command(&mut self) -> Result<Option<SessionCommand>, SqlError> {
+        if self.accept("create database") {
+            return self.create_database().map(Some);
+        }
         let is_begin = self.accept("start transaction") || self.accept("begin");
         if is_begin {
             self.skip_transaction_word();
@@ -294,6 +300,30 @@ impl Parser<'_> {
     }
 
     /// Creates the query `SELECT value, …`.
+    fn create_database(&mut self) -> Result<SessionCommand, SqlError> {
+        let name = self.name()?;
+        if !(self.accept("with") && self.accept_token(&Token::LParen) && self.accept("shared")) {
+            let hint = "A server has one local database. On a node, add WITH (shared) for one on the chain.";
+            return Err(SqlError::unsupported("DATABASE").with_hint(hint));
+        }
+        let mut policy = SchemaChanges::ByVote;
+        if self.accept_token(&Token::Comma) {
+            self.expect("schema_changes")?;
+            self.expect_token(&Token::Eq)?;
+            policy = match self.string()?.as_str() {
+                "vote" => SchemaChanges::ByVote,
+                "owner" => SchemaChanges::ByOwner,
+                _ => {
+                    return Err(SqlError::parameter(
+                        "schema_changes must be 'vote' or 'owner'",
+                    ));
+                }
+            };
+        }
+        self.expect_token(&Token::RParen)?;
+        Ok(SessionCommand::CreateSharedDatabase(name, policy))
+    }
+
     fn values(&self, values: Vec<Expr>) -> Syntax {
         let mut query = crate::query::one_row_query();
         if let SetExpr::Select(select) = &mut *query.body {

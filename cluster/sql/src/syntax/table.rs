@@ -34,6 +34,8 @@ pub(crate) struct ColumnSyntax {
     /// Set for `NULL`, which contradicts a primary key.
     pub(crate) is_null: bool,
     pub(crate) generation: Option<GenerationSyntax>,
+    /// Role of `PRIVATE TO`.
+    pub(crate) readers: Option<super::RoleSpec>,
     /// Constraints, which name the column.
     pub(crate) constraints: Vec<ConstraintSyntax>,
 }
@@ -253,6 +255,7 @@ impl Parser<'_> {
             is_not_null: false,
             is_null: false,
             generation: None,
+            readers: None,
             constraints: Vec::new(),
         };
         loop {
@@ -269,6 +272,8 @@ impl Parser<'_> {
                 column.default = Some(self.operand()?);
             } else if self.accept("generated") {
                 column.generation = Some(self.generation()?);
+            } else if self.accept("private to") {
+                column.readers = Some(self.role_spec()?);
             } else if self.accept("collate") {
                 self.collation()?;
             } else if let Some(rule) = self.column_rule(&column.name)? {

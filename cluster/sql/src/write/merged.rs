@@ -68,7 +68,14 @@ fn visit_row(
         return ControlFlow::Continue(());
     }
     let (version, columns) = (None, &*change.values);
-    visit(key, StoredRow { version, columns })
+    visit(
+        key,
+        StoredRow {
+            version,
+            signer: None,
+            columns,
+        },
+    )
 }
 
 /// Function that gets an entry and the key of its row.

@@ -255,6 +255,7 @@ mod tests {
                 columns.reverse();
             }
             let row = StoredRow {
+                signer: None,
                 version: None,
                 columns: &[],
             };

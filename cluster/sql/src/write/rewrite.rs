@@ -68,6 +68,9 @@ impl Writer<'_> {
     ) -> Result<(), SqlError> {
         self.lock_table(new, LockStrength::Update);
         let rows = self.all_rows(old)?;
+        if !rows.is_empty() {
+            self.check_no_private_columns(new, "a rewrite")?;
+        }
         // The old keys go first, because new ones may be the same for other rows.
         for row in &rows {
             self.remove_row(old, row)?;
@@ -85,7 +88,7 @@ impl Writer<'_> {
             let key = match (&new.table.key, &old.table.key) {
                 (RowKey::Hidden, RowKey::Hidden) => row.key,
                 (RowKey::Hidden, RowKey::Columns(_)) => {
-                    let number = self.environment.session.next_row_number()?;
+                    let number = self.next_hidden_key()?;
                     row_key(&new.table, &values, Some(number)).into()
                 }
                 (RowKey::Columns(_), _) => row_key(&new.table, &values, None).into(),

@@ -136,6 +136,7 @@ pub(crate) fn bind_rule(
     let columns = table.columns.iter().map(AssignmentTarget::from);
     let columns: Vec<_> = columns.collect();
     let target = target.map(AssignmentTarget::from);
+    environment.session.charge_binding(text)?;
     let expr = parse_expression(text)?;
     bind_expression(&expr, &columns, target.as_ref(), environment)
 }
@@ -212,7 +213,7 @@ impl TableRules {
     }
 
     /// Returns the hash of the schema of the records.
-    pub(super) fn schema_hash(&self, origin: &Origin) -> Result<SchemaHash, SqlError> {
+    pub(crate) fn schema_hash(&self, origin: &Origin) -> Result<SchemaHash, SqlError> {
         let known = self.schema.get().filter(|(known, _)| known == origin);
         if let Some((_, hash)) = known {
             return Ok(*hash);

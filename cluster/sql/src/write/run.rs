@@ -475,7 +475,7 @@ impl Execution<'_> {
 /// Returns the values of the system columns of a row that the transaction has written.
 fn system_columns(rules: &TableRules, key: &[u8]) -> [Datum; SYSTEM_COLUMN_COUNT] {
     let table = Datum::Int8(rules.table.id.get().into());
-    [Datum::Bytea(key.into()), Datum::Null, table]
+    [Datum::Bytea(key.into()), Datum::Null, table, Datum::Null]
 }
 
 /// Reads the target of a plan from its first columns.

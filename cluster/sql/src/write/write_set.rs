@@ -1,6 +1,7 @@
 //! Uncommitted changes of a transaction, and the temporary objects of its session, which survive the
 //! commit.
 
+mod steps;
 mod temporary;
 
 use std::collections::btree_map::Entry;
@@ -13,6 +14,8 @@ use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Hash, LeafIndex};
 use pyralog_records::{Schema, SchemaHash};
 
+use self::steps::LoggedDefinition;
+pub(crate) use self::steps::{ChangedRow, Segment};
 pub(crate) use self::temporary::OnCommit;
 use self::temporary::{FIRST_OBJECT, is_temporary, permanent};
 use super::check::Check;
@@ -63,6 +66,10 @@ pub struct WriteSet {
     skipped: BTreeSet<Vec<u8>>,
     on_commit: BTreeMap<ObjectId, OnCommit>,
     next_temporary_id: ObjectId,
+    /// Definitions of the transaction, in a shared database.
+    definitions: Vec<Arc<LoggedDefinition>>,
+    /// Number of hidden keys that the running definition has taken, in a shared database.
+    pub(crate) hidden_key_count: Option<i64>,
 }
 
 /// Changes with their keys.
@@ -116,6 +123,8 @@ enum Undo {
     Deferred(Vec<Check>),
     ConstraintModes(ConstraintModes),
     OnCommit(ObjectId, Option<OnCommit>),
+    /// A definition was logged.
+    Definition,
 }
 
 /// Point in a transaction to which it can return.
@@ -212,6 +221,8 @@ impl WriteSet {
             skipped: BTreeSet::new(),
             on_commit: BTreeMap::new(),
             next_temporary_id: FIRST_OBJECT,
+            definitions: Vec::new(),
+            hidden_key_count: None,
         }
     }
 
@@ -299,6 +310,7 @@ impl WriteSet {
                     self.schemas.remove(&hash);
                 }
                 Some(Undo::Catalog(previous)) => self.catalog = previous,
+                Some(Undo::Definition) => drop(self.definitions.pop()),
                 Some(Undo::Deferral) => {
                     self.deferred.pop();
                 }

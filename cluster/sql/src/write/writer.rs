@@ -87,7 +87,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Returns the rules of a table.
-    pub(super) fn rules(&mut self, table: ObjectId) -> Result<Arc<TableRules>, SqlError> {
+    pub(crate) fn rules(&mut self, table: ObjectId) -> Result<Arc<TableRules>, SqlError> {
         if let Some(rules) = self.rules.get(&table) {
             return Ok(Arc::clone(rules));
         }
@@ -100,6 +100,11 @@ impl<'a> Writer<'a> {
     /// Uses rules that were prepared before.
     pub(crate) fn add_rules(&mut self, rules: &Arc<TableRules>) {
         self.rules.insert(rules.table.id, Arc::clone(rules));
+    }
+
+    /// Iterates over the rules that the writer has.
+    pub(crate) fn bound_rules(&self) -> impl Iterator<Item = &Arc<TableRules>> {
+        self.rules.values()
     }
 
     /// Evaluates an expression of the catalogue.
@@ -150,7 +155,13 @@ impl<'a> Writer<'a> {
             row[*column] = self.evaluate(rules, expression, row)?;
         }
         for (position, column) in rules.table.visible_columns() {
-            if !column.is_nullable && row[position.to_index()].is_null() {
+            // The chain checks private columns, which are NULL for other members.
+            let is_private = || {
+                self.environment
+                    .catalog
+                    .is_private(rules.table.id, position)
+            };
+            if !column.is_nullable && row[position.to_index()].is_null() && !is_private() {
                 return Err(rules.not_null_error(&column.name, row, self.environment)?);
             }
         }
@@ -372,6 +383,37 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Returns the key of a new row in a table without primary key.
+    pub(super) fn next_hidden_key(&mut self) -> Result<i64, SqlError> {
+        match &mut self.writes.hidden_key_count {
+            // A definition numbers all rows of a table, in the same way on each node.
+            Some(count) => {
+                *count += 1;
+                Ok(*count)
+            }
+            None => self.environment.session.next_row_number(),
+        }
+    }
+
+    /// Fails if a table has private columns. Their values are bound to the key of their row.
+    pub(super) fn check_no_private_columns(
+        &self,
+        rules: &TableRules,
+        change: &str,
+    ) -> Result<(), SqlError> {
+        match self
+            .environment
+            .catalog
+            .private_columns(&rules.table)
+            .next()
+        {
+            Some(_) => Err(SqlError::unsupported(format!(
+                "{change} of a table with private columns"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Inserts a [complete](Self::complete_row) row, and returns its key.
     pub(crate) fn insert(
         &mut self,
@@ -380,7 +422,7 @@ impl<'a> Writer<'a> {
     ) -> Result<Arc<[u8]>, SqlError> {
         let key = match rules.table.key {
             RowKey::Hidden => {
-                let number = self.environment.session.next_row_number()?;
+                let number = self.next_hidden_key()?;
                 Arc::from(row_key(&rules.table, row, Some(number)))
             }
             RowKey::Columns(_) => Arc::from(row_key(&rules.table, row, None)),
@@ -523,6 +565,9 @@ impl<'a> Writer<'a> {
             RowKey::Columns(_) => Arc::from(row_key(&rules.table, new, None)),
         };
         let is_moved = key != old.key;
+        if is_moved {
+            self.check_no_private_columns(rules, "a change of the primary key")?;
+        }
         let changes_key = is_moved || rules.changes_unique_columns(&old.values, new);
         let strength = if changes_key {
             LockStrength::Update

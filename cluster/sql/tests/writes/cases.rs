@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use pyralog_sql::SqlError;
 use serde_json::{Value, json};
 
-use crate::database::{Answer, Database};
+use crate::database::{Answer, Database, Mode};
 use crate::oracle::ask;
 
 /// Statements with other answers than PostgreSQL's, and the reasons.
@@ -58,10 +58,21 @@ pub(crate) fn is_same(statement: &str, found: &Value, expected: &Value) -> bool 
 
 #[test]
 fn chosen_statements_have_the_effects_of_postgresql() {
+    check(Mode::Local);
+}
+
+#[test]
+fn chosen_statements_have_the_same_effects_in_a_shared_database() {
+    let count = check(Mode::Shared);
+    assert!(count > 450, "only {count} statements were compared");
+}
+
+/// Returns the number of compared statements.
+fn check(mode: Mode) -> usize {
     let content = std::fs::read_to_string(path()).unwrap();
     let (mut count, mut differences) = (0, Vec::new());
     for session in content.split("\n\n") {
-        let mut database = Database::new();
+        let mut database = Database::with_mode(mode);
         for line in session.lines().filter(|line| !line.starts_with('#')) {
             let (statement, expected) = line.split_once('\t').unwrap();
             let expected: Value = serde_json::from_str(expected).unwrap();
@@ -70,6 +81,13 @@ fn chosen_statements_have_the_effects_of_postgresql() {
                 differences.push(format!("{statement}\n  panics"));
                 break;
             };
+            // The rest of the session depends on the sequence.
+            if found[1]
+                .as_str()
+                .is_some_and(|message| message.contains("serial or identity column in a shared"))
+            {
+                break;
+            }
             count += 1;
             let exception = EXCEPTIONS.iter().find(|(known, _)| *known == statement);
             if let Some((_, reason)) = exception {
@@ -88,6 +106,7 @@ fn chosen_statements_have_the_effects_of_postgresql() {
         differences.len(),
         differences.join("\n")
     );
+    count
 }
 
 #[test]

@@ -4,10 +4,14 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pyralog_primitives::Hash;
+use pyralog_primitives::{Address, Compute, Hash, TimestampMs};
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, SearchPath};
 use pyralog_sql::definition::{add_temporary, drop_on_commit, load_catalog};
-use pyralog_sql::query::Limits;
+use pyralog_sql::query::{Limits, Storage};
+use pyralog_sql::shared::{
+    MemoryDatabase, Metadata, SchemaChanges, SharedStorage, build_commit, build_create,
+    load_shared_catalog,
+};
 use pyralog_sql::write::{Origin, Savepoint, WriteSet, check_deferred, set_constraints};
 use pyralog_sql::{
     Datum, Environment, NoSystemRelations, Session, SessionCommand, SqlError, SqlState,
@@ -15,6 +19,10 @@ use pyralog_sql::{
 };
 
 use crate::partition::Partition;
+
+/// Owner of the shared database, and the time of its blocks.
+const SENDER: (Address, TimestampMs) = (Address::new([1; 20]), TimestampMs::new(1_715_941_230_123));
+const UNLIMITED: Compute = Compute::new(u64::MAX);
 
 /// Session with a fixed clock and sequences in memory.
 #[derive(Clone)]
@@ -91,11 +99,25 @@ pub(crate) struct Answer {
     pub(crate) rows: Vec<Vec<Option<String>>>,
 }
 
+/// Kind of a database.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Local,
+    /// Each commit is a command that the rules of the chain execute.
+    Shared,
+}
+
+#[derive(Clone)]
+enum Rows {
+    Local(Partition),
+    Shared(MemoryDatabase),
+}
+
 #[derive(Clone)]
 pub(crate) struct Database {
     /// Limits of each statement.
     pub(crate) limits: Limits,
-    partition: Partition,
+    rows: Rows,
     catalog: Arc<Catalog>,
     writes: WriteSet,
     session: TestSession,
@@ -112,18 +134,36 @@ fn new_writes() -> WriteSet {
 
 impl Database {
     pub(crate) fn new() -> Self {
-        let catalog = Arc::new(Catalog::new());
+        Self::with_mode(Mode::Local)
+    }
+
+    pub(crate) fn with_mode(mode: Mode) -> Self {
+        let rows = match mode {
+            Mode::Local => Rows::Local(Partition::default()),
+            Mode::Shared => {
+                let mut database =
+                    MemoryDatabase::new("test".parse().unwrap(), BTreeMap::new()).unwrap();
+                let create = build_create(SchemaChanges::ByOwner, SENDER.0, &[]);
+                database
+                    .apply(SENDER, &create.encode(), UNLIMITED)
+                    .1
+                    .unwrap();
+                Rows::Shared(database)
+            }
+        };
+        let catalog = Arc::new(rows.load_catalog().unwrap());
         Self {
             limits: Limits {
                 work_units: 20_000_000,
                 ..Limits::default()
             },
-            partition: Partition::default(),
+            rows,
             session: TestSession {
                 catalog: RefCell::new(Arc::clone(&catalog)),
                 sequences: RefCell::default(),
                 last: Cell::new(None),
-                next_row: Cell::new(0),
+                // Like ids, they are above the numbers that definitions give to rows.
+                next_row: Cell::new(if mode == Mode::Shared { 1 << 40 } else { 0 }),
             },
             catalog,
             writes: new_writes(),
@@ -160,10 +200,14 @@ impl Database {
         let catalog = self.writes.catalog().unwrap_or(&self.catalog);
         let catalog = Arc::clone(catalog);
         *self.session.catalog.borrow_mut() = Arc::clone(&catalog);
+        let storage: &dyn Storage = match &self.rows {
+            Rows::Local(partition) => partition,
+            Rows::Shared(database) => &SharedStorage::new(database),
+        };
         let environment = Environment {
             catalog: &catalog,
             search_path: &self.search_path,
-            storage: &self.partition,
+            storage,
             session: &self.session,
             system: &NoSystemRelations,
         };
@@ -257,18 +301,14 @@ impl Database {
             check_deferred(limits.clone(), environment, writes)?;
             drop_on_commit(limits, environment, writes)
         });
-        let parts = checked.and_then(|()| self.writes.to_parts());
-        if parts.is_err() {
+        if let Err(error) = checked.and_then(|()| self.apply()) {
             self.writes.end_transaction(false);
-        }
-        let parts = parts?;
-        if !self.writes.is_empty() {
-            self.partition.apply(parts);
-            self.partition.check();
+            return Err(error);
         }
         let expected = self.writes.catalog().map(Arc::clone);
         if let Some(expected) = expected {
-            let catalog = self.load_catalog()?;
+            let mut catalog = self.rows.load_catalog()?;
+            add_temporary(&self.writes, &mut catalog);
             let relations =
                 |catalog: &Catalog| format!("{:?}", catalog.relations().collect::<Vec<_>>());
             assert_eq!(
@@ -283,9 +323,44 @@ impl Database {
         Ok(())
     }
 
+    fn apply(&mut self) -> Result<(), SqlError> {
+        let parts = self.writes.to_parts()?;
+        if self.writes.is_empty() {
+            return Ok(());
+        }
+        let database = match &mut self.rows {
+            Rows::Local(partition) => {
+                partition.apply(parts);
+                partition.check();
+                return Ok(());
+            }
+            Rows::Shared(database) => database,
+        };
+        let environment = Environment {
+            catalog: self.writes.catalog().unwrap_or(&self.catalog),
+            search_path: &self.search_path,
+            storage: &SharedStorage::new(database),
+            session: &self.session,
+            system: &NoSystemRelations,
+        };
+        let command = build_commit(
+            &self.writes,
+            (self.catalog.version, Vec::new()),
+            &environment,
+            database,
+        )?;
+        let (_, effects) = database.apply(SENDER, &command.encode(), UNLIMITED);
+        effects.map(drop)
+    }
+}
+
+impl Rows {
     fn load_catalog(&self) -> Result<Catalog, SqlError> {
-        let mut catalog = load_catalog(&self.partition, self.partition.version())?;
-        add_temporary(&self.writes, &mut catalog);
-        Ok(catalog)
+        match self {
+            Self::Local(partition) => load_catalog(partition, partition.version()),
+            Self::Shared(database) => {
+                load_shared_catalog(database, &Metadata::read(database)?.unwrap())
+            }
+        }
     }
 }

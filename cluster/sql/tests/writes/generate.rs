@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::database::Mode;
 use crate::random::Random;
 use crate::sessions::Sessions;
 
@@ -10,6 +11,7 @@ const STATEMENT_COUNT: usize = 60;
 const CONSTRAINTS: Sessions = Sessions {
     file: "random.txt",
     count: 500,
+    mode: Mode::Local,
     statements: |seed| Generator::new(seed).session(),
     exceptions: &[
         (
@@ -365,6 +367,21 @@ impl Generator {
 #[test]
 fn random_statements_have_the_effects_of_postgresql() {
     CONSTRAINTS.check();
+}
+
+#[test]
+fn random_statements_have_the_same_effects_in_a_shared_database() {
+    let deferred = (
+        315,
+        60,
+        "deferred constraints must hold before each definition",
+    );
+    Sessions {
+        mode: Mode::Shared,
+        exceptions: [CONSTRAINTS.exceptions, &[deferred]].concat().leak(),
+        ..CONSTRAINTS
+    }
+    .check();
 }
 
 #[test]

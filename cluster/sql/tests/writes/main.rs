@@ -15,4 +15,5 @@ mod partition;
 mod random;
 mod session;
 mod sessions;
+mod shared;
 mod suites;

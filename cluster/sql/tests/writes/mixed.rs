@@ -13,6 +13,7 @@ mod expression;
 mod query;
 mod write;
 
+use crate::database::Mode;
 use crate::random::Random;
 use crate::sessions::Sessions;
 use expression::{Scope, kinds, literal, type_name};
@@ -22,6 +23,7 @@ const STATEMENT_COUNT: usize = 150;
 const MIXED: Sessions = Sessions {
     file: "mixed.txt",
     count: 350,
+    mode: Mode::Local,
     statements: session,
     exceptions: &[],
 };
@@ -151,6 +153,15 @@ impl Mixed {
 #[test]
 fn mixed_statements_have_the_effects_of_postgresql() {
     MIXED.check();
+}
+
+#[test]
+fn mixed_statements_have_the_same_effects_in_a_shared_database() {
+    Sessions {
+        mode: Mode::Shared,
+        ..MIXED
+    }
+    .check();
 }
 
 #[test]

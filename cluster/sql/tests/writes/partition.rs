@@ -183,13 +183,21 @@ impl Storage for Partition {
             if self.schemas.keys().any(is_known) {
                 let version = Some(LeafIndex::new(0));
                 let columns = &[];
-                visit(StoredRow { version, columns });
+                visit(StoredRow {
+                    version,
+                    signer: None,
+                    columns,
+                });
             }
             return Ok(());
         }
         if let Some((version, columns)) = self.rows.get(key) {
             let version = Some(*version);
-            visit(StoredRow { version, columns });
+            visit(StoredRow {
+                version,
+                signer: None,
+                columns,
+            });
         }
         Ok(())
     }
@@ -201,7 +209,14 @@ impl Storage for Partition {
     ) -> Result<(), StorageError> {
         visit_range(&self.rows, range, |key, (version, columns)| {
             let version = Some(*version);
-            visit(key, StoredRow { version, columns })
+            visit(
+                key,
+                StoredRow {
+                    version,
+                    signer: None,
+                    columns,
+                },
+            )
         });
         Ok(())
     }

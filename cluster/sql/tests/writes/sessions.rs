@@ -19,7 +19,7 @@ use md5::{Digest, Md5};
 use serde_json::Value;
 
 use crate::cases::to_json;
-use crate::database::Database;
+use crate::database::{Database, Mode};
 use crate::oracle::ask_in;
 
 /// Characters of values that are recorded as they are.
@@ -33,6 +33,7 @@ pub(crate) struct Sessions {
     /// File in `testdata/writes`.
     pub(crate) file: &'static str,
     pub(crate) count: u64,
+    pub(crate) mode: Mode,
     /// Returns the statements of a session.
     pub(crate) statements: fn(seed: u64) -> Vec<String>,
     /// Statements whose answers differ from PostgreSQL's: the seed, the position, and the reason.
@@ -105,7 +106,7 @@ impl Sessions {
     fn compare(&self, seed: u64, answers: &[&str]) -> Vec<Difference> {
         let statements = (self.statements)(seed);
         assert_eq!(statements.len(), answers.len(), "record the answers anew");
-        let mut database = Database::new();
+        let mut database = Database::with_mode(self.mode);
         let mut differences = Vec::new();
         for (position, (statement, expected)) in statements.iter().zip(answers).enumerate() {
             let run = AssertUnwindSafe(|| to_json(&database.execute(statement)));

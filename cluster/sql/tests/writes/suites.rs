@@ -15,7 +15,7 @@ use std::sync::Mutex;
 use md5::{Digest, Md5};
 use pyralog_sql::{ColumnType, NumericModifier};
 
-use crate::database::{Answer, Database};
+use crate::database::{Answer, Database, Mode};
 use crate::sessions::in_parallel;
 use file::{Expected, ExpectedRows, Order, Record, parse};
 
@@ -176,10 +176,10 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Runs the records of a file. Returns their number, and those that fail.
-fn run_file(suite: Suite, path: &Path) -> (usize, Vec<(String, String)>) {
+fn run_file(suite: Suite, mode: Mode, path: &Path) -> (usize, Vec<(String, String)>) {
     let name = suite.name(path);
     let records = parse(&std::fs::read_to_string(path).unwrap());
-    let mut database = Database::new();
+    let mut database = Database::with_mode(mode);
     let mut failures = Vec::new();
     for record in &records {
         let run = AssertUnwindSafe(|| run(suite, record, &mut database));
@@ -200,14 +200,14 @@ fn run_file(suite: Suite, path: &Path) -> (usize, Vec<(String, String)>) {
 }
 
 /// Runs the files of a suite on all cores.
-fn run_suite(suite: Suite) {
+fn run_suite(suite: Suite, mode: Mode) {
     let mut exceptions = exceptions();
     let queue = Mutex::new(files(&suite.folder()));
     let results = Mutex::new(Vec::new());
     let next = || queue.lock().unwrap().pop();
     in_parallel(|_| {
         while let Some(path) = next() {
-            let result = run_file(suite, &path);
+            let result = run_file(suite, mode, &path);
             results.lock().unwrap().push(result);
         }
     });
@@ -247,11 +247,23 @@ fn run_suite(suite: Suite) {
 #[test]
 #[ignore = "reads files that make sqllogictest downloads"]
 fn sqlite_suite_passes() {
-    run_suite(Suite::Sqlite);
+    run_suite(Suite::Sqlite, Mode::Local);
 }
 
 #[test]
 #[ignore = "reads files that make sqllogictest downloads"]
 fn datafusion_suite_passes() {
-    run_suite(Suite::DataFusion);
+    run_suite(Suite::DataFusion, Mode::Local);
+}
+
+#[test]
+#[ignore = "reads files that make sqllogictest downloads"]
+fn sqlite_suite_passes_in_a_shared_database() {
+    run_suite(Suite::Sqlite, Mode::Shared);
+}
+
+#[test]
+#[ignore = "reads files that make sqllogictest downloads"]
+fn datafusion_suite_passes_in_a_shared_database() {
+    run_suite(Suite::DataFusion, Mode::Shared);
 }

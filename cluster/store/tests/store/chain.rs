@@ -208,6 +208,15 @@ impl Chain {
                 journal: name("journal"),
                 index: LeafIndex::new(number),
             },
+            2 | 3 => StateKey::Row {
+                database: name(["a", "a.b"][number as usize % 2]),
+                key: Key::new(
+                    (0..number % 5)
+                        .map(|_| [0, 1, 255][self.random_below(3) as usize])
+                        .collect(),
+                )
+                .unwrap(),
+            },
             _ => account(number),
         }
     }

@@ -1,12 +1,13 @@
 //! Comparison of a store with the test chain.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 
 use pyralog_primitives::Height;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::receipt::{Outcome, Receipt};
-use pyralog_primitives::state::StateKey;
-use pyralog_store::{Family, HistoryError, SearchTerm, Store, TransactionLocation, families};
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
+use pyralog_store::{Family, HistoryError, SearchTerm, Store, TransactionLocation, View, families};
 
 use crate::chain::{Chain, State, account, root_of};
 
@@ -170,6 +171,47 @@ fn compare_state_at(store: &Store, chain: &Chain, height: Height, oldest: Height
     }
     let root = store.state_root(height).unwrap();
     assert_eq!(root, Some(root_of(state)), "{height}");
+    compare_rows(&view, state, height);
+}
+
+/// Compares scans of a shared database.
+fn compare_rows(view: &View, state: &State, height: Height) {
+    let database = Name::from_static("a");
+    let ranges: [(&[u8], &[u8]); 3] = [(&[], &[255; 9]), (&[0, 1], &[1, 0]), (&[1], &[255, 0, 0])];
+    for ((start, end), is_reverse) in ranges
+        .into_iter()
+        .cycle()
+        .zip([false, true, false, true, false, true])
+    {
+        let range = RowRange {
+            database: &database,
+            start,
+            end,
+            is_reverse,
+        };
+        let expected = collect_rows(|visit| range.scan(state, visit));
+        assert_eq!(
+            collect_rows(|visit| view.scan_rows_at(range, height, visit).unwrap()),
+            expected,
+            "{range:?} at {height}"
+        );
+        if height == view.head().height {
+            assert_eq!(
+                collect_rows(|visit| view.scan_rows(range, visit).unwrap()),
+                expected,
+                "{range:?}"
+            );
+        }
+    }
+}
+
+fn collect_rows(scan: impl FnOnce(VisitRow<'_>)) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let mut rows = Vec::new();
+    scan(&mut |key, value| {
+        rows.push((key.to_vec(), value.to_vec()));
+        ControlFlow::Continue(())
+    });
+    rows
 }
 
 fn compare_block(store: &Store, chain: &Chain, height: Height, oldest: Height) {

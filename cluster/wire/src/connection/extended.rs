@@ -247,6 +247,9 @@ impl<S: Session> Connection<'_, S> {
     ) -> Result<(), Failure> {
         if let PortalState::Bound(parameters) = &mut portal.state {
             let parameters = std::mem::take(parameters);
+            if self.stream.is_sync_next() {
+                self.session.on_last_statement();
+            }
             let execute = self.session.execute(&statement.statement, parameters);
             let execution = supervise(&self.interrupt, deadline, execute).await?;
             let tag = match execution {

@@ -46,6 +46,9 @@ impl<S: Session> Connection<'_, S> {
                 return Err(error.with_position(position).into());
             }
             let prepared = prepared?;
+            if left == 1 {
+                self.session.on_last_statement();
+            }
             let execute = self.session.execute(&prepared.statement, Vec::new());
             let execution = supervise(&self.interrupt, deadline, execute).await?;
             let tag = match execution {

@@ -11,7 +11,7 @@ use pyralog_driver::Executor;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{ByteCount, Height};
 use pyralog_sync::FinalBlock;
@@ -29,6 +29,11 @@ impl StateReader for State {
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, Infallible> {
         Ok(self.0.borrow().get(key).cloned())
+    }
+
+    fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), Infallible> {
+        range.scan(&self.0.borrow(), visit);
+        Ok(())
     }
 }
 

@@ -50,6 +50,8 @@ export const DOMAINS = {
     "storage sample": "pyralog 2026-12-26 storage sample v1",
     "unsealed header": "pyralog 2026-12-26 unsealed header v1",
     "block work": "pyralog 2026-12-26 block work v1",
+    "database secret": "pyralog 2026-12-27 database secret v1",
+    "private value": "pyralog 2026-12-27 private value v1",
 };
 
 /** Verifying key of range proofs in development networks. Anybody can forge proofs for it. */

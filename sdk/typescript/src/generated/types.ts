@@ -1217,6 +1217,14 @@ export type Action = {
         /** Transaction in the format of the application. */
         transaction: Uint8Array,
     },
+} | {
+    /** Creates or changes a shared database. It must be the only action of its transaction. */
+    sql: {
+        /** The database. */
+        database: Name,
+        /** Encoded command: the changes of an SQL transaction, with their conditions. */
+        command: Uint8Array,
+    },
 };
 export const Action: c.Codec<Action> = c.variants({
     "transfer": c.struct({
@@ -1283,6 +1291,10 @@ export const Action: c.Codec<Action> = c.variants({
     }),
     "abci": c.struct({
         "transaction": c.byteString(65536),
+    }),
+    "sql": c.struct({
+        "database": Name,
+        "command": c.byteString(262144),
     }),
 });
 
@@ -2623,7 +2635,15 @@ export type StateKey = "chain" | {
         /** Name of the log. */
         log: Name,
     },
-} | "app_hash";
+} | "app_hash" | {
+    /** A row or index entry of a shared database. The empty key has the metadata of the database. */
+    row: {
+        /** The database. */
+        database: Name,
+        /** Table, index and columns. */
+        key: Uint8Array,
+    },
+};
 export const StateKey: c.Codec<StateKey> = c.variants({
     "chain": null,
     "account": c.struct({
@@ -2736,6 +2756,10 @@ export const StateKey: c.Codec<StateKey> = c.variants({
         "log": Name,
     }),
     "app_hash": null,
+    "row": c.struct({
+        "database": Name,
+        "key": c.byteString(256),
+    }),
 });
 
 /** The value of a state key. */

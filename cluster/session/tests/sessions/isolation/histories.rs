@@ -14,6 +14,7 @@ use rand_core::{Rng, SeedableRng};
 use super::LEVELS;
 use super::checker::{Anomaly, Operation, Transaction, find_anomalies};
 use super::players::{Observer, Players, answer};
+use crate::chain::start_members;
 use crate::{Server, rows};
 
 const LIST_COUNT: u32 = 5;
@@ -251,5 +252,33 @@ async fn histories_have_the_anomalies_of_their_level() {
             history.extend(task.await.unwrap());
         }
         check_permitted(level, &check(&server, history).await);
+    }
+}
+
+/// Each session has a node of its own, so no locks order them.
+#[tokio::test(flavor = "multi_thread")]
+async fn histories_of_members_have_the_anomalies_of_their_level() {
+    for level in LEVELS {
+        let dir = tempfile::tempdir().unwrap();
+        let servers = start_members(dir.path(), u8::try_from(SESSION_COUNT).unwrap()).await;
+        let mut clients = Vec::new();
+        for server in &servers {
+            clients.push(server.connect().await);
+        }
+        rows(
+            &clients[0],
+            &format!("{TABLES} grant all on list, entry to public"),
+        )
+        .await
+        .unwrap();
+        let mut generator = Generator {
+            random: ChaCha8Rng::seed_from_u64(0),
+            next_value: Arc::new(AtomicU32::new(1)),
+        };
+        let mut players = Players::new(clients, Observer::Pyralog(servers[0].database.clone()));
+        let history = interleave(&mut players, level, &mut generator).await;
+        let committed = history.iter().filter(|next| next.is_committed).count();
+        assert!(committed > 50, "{level}: {committed} commits");
+        check_permitted(level, &check(&servers[0], history).await);
     }
 }

@@ -17,6 +17,7 @@ use super::SERIALIZABLE;
 use super::generate::{Generator, ROWS, TABLES};
 use super::players::{Observer, Players};
 use super::script::{Script, Step, read_scripts, write_scripts};
+use crate::chain::start_members;
 use crate::{Server, rows};
 
 /// Scripts in `random.txt`.
@@ -86,9 +87,13 @@ async fn find_difference(players: &mut Players, script: &Script) -> Option<Strin
 }
 
 /// Runs every `SERVER_COUNT`th script on a server. Returns the number of each with its difference.
-async fn compare(scripts: Vec<(usize, Script)>) -> Vec<(usize, Option<String>)> {
+async fn compare(scripts: Vec<(usize, Script)>, is_shared: bool) -> Vec<(usize, Option<String>)> {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
+    let server = if is_shared {
+        start_members(dir.path(), 1).await.remove(0)
+    } else {
+        Server::start(dir.path()).await
+    };
     let control = server.connect().await;
     rows(&control, TABLES).await.unwrap();
     let mut clients = Vec::new();
@@ -107,12 +112,12 @@ async fn compare(scripts: Vec<(usize, Script)>) -> Vec<(usize, Option<String>)> 
     results
 }
 
-async fn check(name: &str, exceptions: Exceptions) {
+async fn check(name: &str, exceptions: Exceptions, is_shared: bool) {
     let scripts = read(name);
     let scripts: Vec<_> = (1..).zip(scripts).collect();
     let tasks = (0..SERVER_COUNT).map(|server| {
         let own = scripts.iter().skip(server).step_by(SERVER_COUNT);
-        tokio::spawn(compare(own.cloned().collect()))
+        tokio::spawn(compare(own.cloned().collect(), is_shared))
     });
     let mut differences = Vec::new();
     for task in tasks.collect::<Vec<_>>() {
@@ -142,12 +147,22 @@ async fn check(name: &str, exceptions: Exceptions) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chosen_interleavings_have_the_results_of_postgresql() {
-    check("cases.txt", CASE_EXCEPTIONS).await;
+    check("cases.txt", CASE_EXCEPTIONS, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_interleavings_have_the_results_of_postgresql() {
-    check("random.txt", EXCEPTIONS).await;
+    check("random.txt", EXCEPTIONS, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chosen_interleavings_have_the_same_results_in_a_shared_database() {
+    check("cases.txt", CASE_EXCEPTIONS, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn random_interleavings_have_the_same_results_in_a_shared_database() {
+    check("random.txt", EXCEPTIONS, true).await;
 }
 
 /// Connects like psql, by `PGHOST`, `PGPORT`, `PGUSER` and `PGDATABASE`.

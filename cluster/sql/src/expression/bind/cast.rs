@@ -118,7 +118,11 @@ impl ExpressionBinder<'_> {
         let expression = match value.expression {
             Expression::Constant(Datum::Null) if value.is_unknown_type() => Expression::NULL,
             Expression::Constant(Datum::Text(text)) if value.sql_type == SqlType::Unknown => {
-                let parsed = parse_text(&text, target, self.binder.environment);
+                let parsed = if self.binder.is_shared_definition {
+                    crate::shared::parse_stored_literal(&text, target, self.binder.environment)
+                } else {
+                    parse_text(&text, target, self.binder.environment)
+                };
                 Expression::Constant(parsed.map_err(|error| error.about(Part::Literal(text)))?)
             }
             Expression::Parameter(index) if value.sql_type == SqlType::Unknown => {

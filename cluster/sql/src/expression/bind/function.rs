@@ -199,6 +199,9 @@ impl ExpressionBinder<'_> {
         let arguments = self.convert_arguments(resolved, arguments)?;
         match resolved.signature.routine {
             Routine::Scalar(function) => {
+                if self.binder.is_shared_definition {
+                    crate::shared::check_stored_function(&function)?;
+                }
                 // Functions with several output columns return a row.
                 Ok(call(function, arguments, resolved.result.clone()))
             }

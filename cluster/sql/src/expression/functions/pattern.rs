@@ -47,7 +47,7 @@ pub(super) fn match_or_invert(
 fn matches(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlError> {
     let flags = Flags::of_operator(invocation.name.ends_with('*'));
     let (subject, pattern) = (text(&arguments[0])?, text(&arguments[1])?);
-    let regex = invocation.evaluator.run.regex(pattern, flags)?;
+    let regex = invocation.evaluator.run.regex(pattern, flags, subject)?;
     invocation.evaluator.run.budget.charge(subject.len() / 64)?;
     let is_match = regex.is_match(subject);
     Ok(Datum::Bool(is_match != invocation.name.starts_with('!')))

@@ -18,6 +18,8 @@ use crate::sql_error::SqlError;
 /// Maximum size of a compiled expression. Too low: long alternatives are refused. Too high: a
 /// pattern takes much memory and time to compile.
 const COMPILED_BYTES_MAX: usize = 1 << 20;
+/// Size up to which compiling is cheap.
+const SMALL_BYTES_MAX: usize = 32 << 10;
 /// Maximum number of compiled expressions of a statement.
 const CACHED_COUNT_MAX: usize = 64;
 
@@ -43,13 +45,24 @@ pub(crate) struct Flags {
 pub(crate) struct RegexCache(BTreeMap<(String, Flags), Arc<Regex>>);
 
 impl RegexCache {
-    /// Returns the compiled expression.
-    pub(crate) fn get(&mut self, pattern: &str, flags: Flags) -> Result<Arc<Regex>, SqlError> {
+    /// Returns the compiled expression. `charge` gets the work of compiling it.
+    pub(crate) fn get(
+        &mut self,
+        pattern: &str,
+        flags: Flags,
+        charge: &dyn Fn(usize) -> Result<(), SqlError>,
+    ) -> Result<Arc<Regex>, SqlError> {
         let key = (pattern.to_owned(), flags);
         if let Some(found) = self.0.get(&key) {
             return Ok(Arc::clone(found));
         }
-        let compiled = Arc::new(compile(pattern, flags)?);
+        let compiled = {
+            let attempt = |bytes_max: usize| {
+                charge(pattern.len() + bytes_max / 64)
+                    .and_then(|()| compile(pattern, flags, bytes_max))
+            };
+            Arc::new(attempt(SMALL_BYTES_MAX).or_else(|_| attempt(COMPILED_BYTES_MAX))?)
+        };
         if self.0.len() >= CACHED_COUNT_MAX {
             self.0.clear();
         }
@@ -97,7 +110,7 @@ impl Flags {
     }
 }
 
-fn compile(pattern: &str, mut flags: Flags) -> Result<Regex, SqlError> {
+fn compile(pattern: &str, mut flags: Flags, bytes_max: usize) -> Result<Regex, SqlError> {
     let mut pattern = pattern;
     if let Some(literal) = pattern.strip_prefix("***=") {
         flags.is_literal = true;
@@ -114,7 +127,7 @@ fn compile(pattern: &str, mut flags: Flags) -> Result<Regex, SqlError> {
         .dot_matches_new_line(!flags.has_lines)
         .multi_line(flags.has_line_anchors)
         .ignore_whitespace(flags.is_extended)
-        .size_limit(COMPILED_BYTES_MAX)
+        .size_limit(bytes_max)
         .build();
     compiled.map_err(|error| invalid(&error.to_string().replace('\n', " ")))
 }
@@ -286,14 +299,17 @@ type Outcome = Result<Datum, SqlError>;
 /// Compiles the pattern of a call. The flags are an argument, if there is one.
 fn compile_argument(
     invocation: &Invocation<'_>,
-    pattern: &Datum,
+    arguments: &[Datum],
     flags: Option<&Datum>,
 ) -> Result<(Arc<Regex>, Flags), SqlError> {
     let flags = flags.map(text).transpose()?.map(Flags::parse).transpose()?;
     let flags = flags.unwrap_or_default();
     let run = invocation.evaluator.run;
     run.budget.charge(8)?;
-    Ok((run.regex(text(pattern)?, flags)?, flags))
+    Ok((
+        run.regex(text(&arguments[1])?, flags, text(&arguments[0])?)?,
+        flags,
+    ))
 }
 
 fn refuse_global(invocation: &Invocation<'_>, flags: Flags) -> Result<(), SqlError> {
@@ -318,7 +334,7 @@ fn group_texts(captures: &Captures<'_>) -> Outcome {
 }
 
 pub(super) fn first_match(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let (regex, flags) = compile_argument(invocation, &arguments[1], arguments.get(2))?;
+    let (regex, flags) = compile_argument(invocation, arguments, arguments.get(2))?;
     refuse_global(invocation, flags)?;
     match regex.captures(text(&arguments[0])?) {
         Some(captures) => group_texts(&captures),
@@ -331,7 +347,7 @@ pub(super) fn all_matches(
     invocation: &Invocation<'_>,
     arguments: &[Datum],
 ) -> Result<Vec<Datum>, SqlError> {
-    let (regex, flags) = compile_argument(invocation, &arguments[1], arguments.get(2))?;
+    let (regex, flags) = compile_argument(invocation, arguments, arguments.get(2))?;
     let count = if flags.is_global { usize::MAX } else { 1 };
     let subject = text(&arguments[0])?;
     let matches = regex.captures_iter(subject).take(count);
@@ -342,11 +358,11 @@ pub(super) fn all_matches(
 pub(super) fn substring(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let run = invocation.evaluator.run;
     let regex = match arguments.get(2) {
-        None => run.regex(text(&arguments[1])?, Flags::default())?,
+        None => run.regex(text(&arguments[1])?, Flags::default(), text(&arguments[0])?)?,
         Some(escape) => {
             let escape = super::pattern::escape_character(text(escape)?)?;
             let pattern = super::pattern::similar_regex(text(&arguments[1])?, escape);
-            run.regex(&pattern, Flags::default())?
+            run.regex(&pattern, Flags::default(), text(&arguments[0])?)?
         }
     };
     let captures = regex.captures(text(&arguments[0])?);
@@ -358,7 +374,7 @@ pub(super) fn substring(invocation: &Invocation<'_>, arguments: &[Datum]) -> Out
 }
 
 pub(super) fn is_match(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let (regex, flags) = compile_argument(invocation, &arguments[1], arguments.get(2))?;
+    let (regex, flags) = compile_argument(invocation, arguments, arguments.get(2))?;
     refuse_global(invocation, flags)?;
     Ok(Datum::Bool(regex.is_match(text(&arguments[0])?)))
 }
@@ -375,7 +391,7 @@ fn start_byte(subject: &str, start: Option<&Datum>) -> Result<usize, SqlError> {
 }
 
 pub(super) fn count(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let (regex, flags) = compile_argument(invocation, &arguments[1], arguments.get(3))?;
+    let (regex, flags) = compile_argument(invocation, arguments, arguments.get(3))?;
     refuse_global(invocation, flags)?;
     let subject = text(&arguments[0])?;
     let start = start_byte(subject, arguments.get(2))?;
@@ -390,7 +406,7 @@ fn find_group(
     flags: usize,
     group: usize,
 ) -> Result<Option<std::ops::Range<usize>>, SqlError> {
-    let (regex, given) = compile_argument(invocation, &arguments[1], arguments.get(flags))?;
+    let (regex, given) = compile_argument(invocation, arguments, arguments.get(flags))?;
     refuse_global(invocation, given)?;
     let subject = text(&arguments[0])?;
     let start = start_byte(subject, arguments.get(2))?;
@@ -436,7 +452,7 @@ pub(super) fn replace(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outco
         [_, _, _, start, rest @ ..] => (rest.get(1), Some(start), rest.first()),
         _ => (None, None, None),
     };
-    let (regex, flags) = compile_argument(invocation, &arguments[1], flags)?;
+    let (regex, flags) = compile_argument(invocation, arguments, flags)?;
     let subject = text(&arguments[0])?;
     let replacement = text(&arguments[2])?;
     let start = start_byte(subject, start)?;
@@ -490,7 +506,7 @@ pub(super) fn split(
     invocation: &Invocation<'_>,
     arguments: &[Datum],
 ) -> Result<Vec<Datum>, SqlError> {
-    let (regex, flags) = compile_argument(invocation, &arguments[1], arguments.get(2))?;
+    let (regex, flags) = compile_argument(invocation, arguments, arguments.get(2))?;
     refuse_global(invocation, flags)?;
     let subject = text(&arguments[0])?;
     let mut parts = Vec::new();

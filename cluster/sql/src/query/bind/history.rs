@@ -120,6 +120,10 @@ impl Context<'_> {
         if !is_history(&call.name) {
             return Ok(None);
         }
+        if self.binder.environment.catalog.is_shared {
+            let hint = "Use AS OF HEIGHT, or pyralog_changes.";
+            return Err(SqlError::unsupported("history in a shared database").with_hint(hint));
+        }
         if self.binder.as_of.is_some() {
             return Err(unsupported_syntax("history in a view that is read AS OF"));
         }

@@ -11,7 +11,7 @@ use super::from::{Factor, Source, output_columns, rename_columns};
 use super::{BoundQuery, Context};
 use crate::SqlState;
 use crate::catalog::{
-    Name, ObjectId, ObjectName, Privileges, Relation, Sequence, SystemRows, Table, View,
+    Catalog, Name, ObjectId, ObjectName, Privileges, Relation, Sequence, SystemRows, Table, View,
 };
 use crate::datum::Datum;
 use crate::expression::bind::{
@@ -120,7 +120,7 @@ impl Context<'_> {
                     Relation::Table(table) => {
                         let columns = table_columns(table);
                         (
-                            scan_table(table, point)?,
+                            scan_table(table, point, environment.catalog)?,
                             own_name(columns, Some(Arc::clone(table)), schema.as_deref()),
                         )
                     }
@@ -162,6 +162,10 @@ impl Context<'_> {
         owner: ObjectId,
         as_of: Option<PointInTime>,
     ) -> Result<BoundQuery, SqlError> {
+        self.binder
+            .environment
+            .session
+            .charge_binding(&view.query)?;
         let statements = crate::query::limits::parse(&view.query)?;
         let Some(sqlparser::ast::Statement::Query(query)) = statements.first() else {
             return Err(unsupported_syntax("this view"));
@@ -174,6 +178,8 @@ impl Context<'_> {
         binder.as_of = as_of;
         binder.role = owner;
         binder.is_view = true;
+        binder.is_shared_definition =
+            environment.catalog.is_shared && view.id >= ObjectId::FIRST_USER;
         binder.next_cte.set(self.binder.next_cte.get());
         binder.depth.set(self.binder.depth.get());
         binder.size.set(self.binder.size.get());
@@ -319,11 +325,12 @@ impl Context<'_> {
 }
 
 /// Names of the system columns of a table, which `*` leaves out: the key of the row, its version,
-/// and the id of the table.
-const SYSTEM_COLUMNS: [(&str, SqlType); 3] = [
+/// the id of the table, and in a shared database the account that signed the row.
+const SYSTEM_COLUMNS: [(&str, SqlType); 4] = [
     ("_key", SqlType::Bytea),
     ("_version", SqlType::Int8),
     ("tableoid", SqlType::Oid),
+    ("_signer", SqlType::Text),
 ];
 
 pub(super) fn function_call(name: &AstName, arguments: &[FunctionArg]) -> Function {
@@ -379,10 +386,14 @@ fn find_relation<'e>(
 }
 
 /// Returns the rows of a table, perhaps at a point in time.
-fn scan_table(table: &Arc<Table>, point: Option<PointInTime>) -> Result<Plan, SqlError> {
+fn scan_table(
+    table: &Arc<Table>,
+    point: Option<PointInTime>,
+    catalog: &Catalog,
+) -> Result<Plan, SqlError> {
     let scan = match point {
         None => Scan::new(Arc::clone(table)),
-        Some(point) => Scan::with_history((**table).clone(), point.versions(table)?),
+        Some(point) => Scan::with_history((**table).clone(), point.versions(table, catalog)?),
     };
     Ok(Plan::Scan(scan.into()))
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use pyralog_primitives::{LeafCount, TimestampMs};
 use pyralog_records::{ColumnValues, Operation};
 
-use super::scan::{ScanCursor, corrupt};
+use super::scan::{ScanCursor, corrupt, signer_datum};
 use super::{Outer, Row, collect};
 use crate::SqlState;
 use crate::catalog::{Column, RowKey, Table};
@@ -31,7 +31,7 @@ use crate::sql_type::SqlType;
 /// Earlier versions of a table that a scan reads.
 #[derive(Debug)]
 pub(in crate::query) struct Past {
-    /// Version of the rows; a height in an external table.
+    /// Version of the rows; a height in an external or shared table.
     pub(super) version: LeafCount,
     /// Layouts of the stored rows by the version of the definition, ascending.
     layouts: Vec<(u32, Layout)>,
@@ -180,7 +180,9 @@ impl Past {
                 memory: evaluator.run.reserve()?,
             });
         }
+        let is_shared = environment.catalog.is_shared;
         let version = match &point {
+            _ if is_shared => find_height(history, &point)?,
             Datum::Int8(number) => find_version(history, *number)?,
             Datum::Timestamptz(time) => find_time(history, *time, environment)?,
             _ => return Err(missing_point()),
@@ -188,6 +190,13 @@ impl Past {
         let table = &scan.table;
         let past = PastTable::at(history, table.id, version, environment.catalog)?;
         let Some(past) = past else {
+            if is_shared {
+                let message = format!(
+                    "relation \"{}\" did not exist at height {version}",
+                    table.name
+                );
+                return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
+            }
             return Err(missing_table(history, table, &point)?);
         };
         Ok(Self {
@@ -296,6 +305,7 @@ fn decode(
         row[columns.len() + 1] = Datum::Int8(version.get().cast_signed());
     }
     row[columns.len() + 2] = Datum::Int8(scan.table.id.get().into());
+    row[columns.len() + 3] = signer_datum(stored);
     Ok(row)
 }
 

@@ -56,6 +56,14 @@ pub(super) fn corrupt(reason: &dyn std::fmt::Display) -> SqlError {
     )
 }
 
+/// Returns the value of the system column `_signer`.
+pub(super) fn signer_datum(stored: StoredRow<'_>) -> Datum {
+    let text = stored
+        .signer
+        .and_then(|signer| crate::Text::new(signer.to_string()).ok());
+    text.map_or(Datum::Null, Datum::Text)
+}
+
 impl ScanCursor {
     pub(super) fn new(scan: &Arc<Scan>, outer: Outer) -> Self {
         let columns = &scan.columns[..scan.table.columns.len()];
@@ -106,6 +114,9 @@ impl ScanCursor {
             row[count + 1] = Datum::Int8(version.get().cast_signed());
         }
         row[count + 2] = Datum::Int8(table.id.get().into());
+        if self.scan.columns[count + 3] {
+            row[count + 3] = signer_datum(stored);
+        }
         Ok(row)
     }
 

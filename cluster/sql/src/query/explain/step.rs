@@ -297,7 +297,10 @@ impl<'c> Explainer<'c> {
             node.names.push(("Index Name", index));
         }
         let columns = table.columns.iter().map(|column| &*column.name);
-        let names = self.column_names(&alias, columns.chain(["_key", "_version", "tableoid"]));
+        let names = self.column_names(
+            &alias,
+            columns.chain(["_key", "_version", "tableoid", "_signer"]),
+        );
         let conditions = self.bounds(bounds, &key, &names, outer);
         if !conditions.is_empty() {
             node.add("Index Cond", all(conditions));

@@ -99,6 +99,7 @@ impl WriteSet {
             self.apply_on_commit();
         }
         self.schemas.clear();
+        self.definitions.clear();
         self.deferred.clear();
         self.constraint_modes = ConstraintModes::default();
         self.catalog = None;

@@ -521,6 +521,10 @@ Action: c.Codec[t.Action] = c.variants({
     "abci": c.struct({
         "transaction": c.byte_string(65536),
     }),
+    "sql": c.struct({
+        "database": Name,
+        "command": c.byte_string(262144),
+    }),
 })
 
 Attribute: c.Codec[t.Attribute] = c.struct({
@@ -1086,6 +1090,10 @@ StateKey: c.Codec[t.StateKey] = c.variants({
         "log": Name,
     }),
     "app_hash": None,
+    "row": c.struct({
+        "database": Name,
+        "key": c.byte_string(256),
+    }),
 })
 
 StateView: c.Codec[t.StateView] = c.struct({

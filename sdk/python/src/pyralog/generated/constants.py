@@ -49,6 +49,8 @@ DOMAINS = {
     "storage sample": "pyralog 2026-12-26 storage sample v1",
     "unsealed header": "pyralog 2026-12-26 unsealed header v1",
     "block work": "pyralog 2026-12-26 block work v1",
+    "database secret": "pyralog 2026-12-27 database secret v1",
+    "private value": "pyralog 2026-12-27 private value v1",
 }
 """Contexts of the hash domains."""
 

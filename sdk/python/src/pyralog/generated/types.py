@@ -1230,6 +1230,19 @@ class ActionAbci(TypedDict):
     abci: ActionAbciFields
 
 
+@final
+class ActionSqlFields(TypedDict):
+    database: Name
+    command: bytes
+
+
+@final
+class ActionSql(TypedDict):
+    """Creates or changes a shared database. It must be the only action of its transaction."""
+
+    sql: ActionSqlFields
+
+
 Action: TypeAlias = (
     ActionTransfer
     | ActionPut
@@ -1250,6 +1263,7 @@ Action: TypeAlias = (
     | ActionAppendBatch
     | ActionReportLightClientAttack
     | ActionAbci
+    | ActionSql
 )
 """Operation of a transaction. New variants are appended at the end."""
 
@@ -2441,6 +2455,19 @@ class StateKeyVerifiedLog(TypedDict):
     verified_log: StateKeyVerifiedLogFields
 
 
+@final
+class StateKeyRowFields(TypedDict):
+    database: Name
+    key: bytes
+
+
+@final
+class StateKeyRow(TypedDict):
+    """A row or index entry of a shared database. The empty key has the metadata of the database."""
+
+    row: StateKeyRowFields
+
+
 StateKey: TypeAlias = (
     Literal["chain"]
     | StateKeyAccount
@@ -2482,6 +2509,7 @@ StateKey: TypeAlias = (
     | StateKeyStorageChallenge
     | StateKeyVerifiedLog
     | Literal["app_hash"]
+    | StateKeyRow
 )
 """Key of the state. New variants are appended at the end."""
 

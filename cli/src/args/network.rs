@@ -1,0 +1,51 @@
+//! `pyralog network`
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use pyralog_genesis::{ChainId, ValidatorName};
+
+use super::PasswordSource;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum NetworkCommand {
+    /// Create the keys and the configuration of a founding member, and write NAME.json for `network new`
+    #[command(after_help = "\
+Example:
+  pyralog network join freight --name harbor --address 192.0.2.1:26656")]
+    Join(JoinNetwork),
+    /// Write the genesis document NETWORK.toml from the files of the founding members
+    #[command(after_help = "\
+Example:
+  pyralog network new freight harbor.json rail.json truck.json notary.json")]
+    New(NewNetwork),
+    /// List the members with their accounts
+    Members,
+    /// Report which members are missing, what still works, and what to do
+    #[command(after_help = "Exits with 1 if a member is missing.")]
+    Doctor,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct JoinNetwork {
+    /// Chain id of the network
+    pub(crate) network: ChainId,
+    /// Name of the member
+    #[arg(long)]
+    pub(crate) name: ValidatorName,
+    /// Address at which the other members reach the node
+    #[arg(long, value_name = "IP:PORT")]
+    pub(crate) address: SocketAddr,
+    #[command(flatten)]
+    pub(crate) password: PasswordSource,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct NewNetwork {
+    /// Chain id of the network
+    pub(crate) network: ChainId,
+    /// Files from `pyralog network join`, one for each member
+    #[arg(required = true, value_name = "FILE")]
+    pub(crate) members: Vec<PathBuf>,
+}

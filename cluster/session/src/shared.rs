@@ -1,0 +1,225 @@
+//! Sessions on shared databases.
+//!
+//! ```text
+//! statement ─▶ SharedRows, a view of the store of the chain
+//! COMMIT ─▶ build_commit ─▶ dry run ─▶ SharedChain::submit ─▶ final block
+//! ```
+//!
+//! The dry run executes the command as the chain will. It finds the compute to pay for, and gives errors their
+//! messages: a receipt has only a code. So a command that fails on the chain has lost a race.
+//!
+//! Locks order only the sessions of this node. Rows that a transaction has locked become conditions of its
+//! command, so another node cannot change them unnoticed.
+
+mod commit;
+mod functions;
+mod rows;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures::future::BoxFuture;
+use pyralog_primitives::action::Name as DatabaseName;
+use pyralog_primitives::chain_proof::ChainProof;
+use pyralog_primitives::state::StateKey;
+use pyralog_primitives::{Address, Compute, GenesisHash, Height, SecretKey};
+use pyralog_sql::SqlError;
+use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
+use pyralog_sql::query::StorageError;
+use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role};
+use pyralog_store::Store;
+use pyralog_wire::Interrupt;
+use pyralog_wire::session::{Login, SessionEvent};
+
+pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
+pub(crate) use self::functions::{MEMBERS, members_relation};
+pub(crate) use self::rows::{CURSOR_BITS, SharedRows, StateRows};
+use crate::database::{Database, WeakDatabase};
+use crate::session::ClientSession;
+
+/// Setting with the account as which a session acts; empty if it has none. A client sets it when it connects,
+/// to sign with a key that the node does not have.
+const ACCOUNT_SETTING: &str = "pyralog.account";
+
+/// Chain of a node, as shared databases use it.
+pub trait SharedChain: Send + Sync {
+    /// Returns the genesis hash.
+    fn genesis(&self) -> GenesisHash;
+
+    /// Returns the store with the final state.
+    fn store(&self) -> &Store;
+
+    /// Returns the key with which the node signs commands.
+    fn account_key(&self) -> Option<&SecretKey>;
+
+    /// Returns the names and operators of the validators, if they form a consortium.
+    fn consortium(&self) -> Result<Vec<(String, Address)>, StorageError>;
+
+    /// Returns the compute that a command of this length may use; an error if it does not fit a transaction.
+    fn compute_max(&self, command_bytes: usize) -> Result<Compute, SqlError>;
+
+    /// Signs and submits a command, and waits until its block is final and in the store. After an interrupt
+    /// or a timeout, the error says that the result is unknown.
+    fn submit<'a>(
+        &'a self,
+        database: &'a DatabaseName,
+        command: Vec<u8>,
+        compute: Compute,
+        interrupt: &'a Interrupt,
+    ) -> BoxFuture<'a, Result<Submitted, SqlError>>;
+
+    /// Proves a key in a state that includes the block of a height. Waits for the header that commits to it.
+    fn prove(&self, key: StateKey, height: Height) -> BoxFuture<'_, Result<ChainProof, SqlError>>;
+}
+
+/// Result of a command on the chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Submitted {
+    /// The command has succeeded.
+    Applied(Outcome),
+    /// The command has changed nothing, and never will.
+    Failed,
+}
+
+/// Shared databases of a node.
+pub(crate) struct SharedDatabases {
+    pub(crate) chain: Arc<dyn SharedChain>,
+    /// Databases that have sessions.
+    open: Mutex<BTreeMap<DatabaseName, WeakDatabase>>,
+}
+
+/// Parts of a [`Database`] that is shared.
+pub(crate) struct SharedParts {
+    /// Local database, which has the users, the memory and the ID service.
+    pub(crate) local: Database,
+    pub(crate) chain: Arc<dyn SharedChain>,
+    pub(crate) name: DatabaseName,
+    pub(crate) secret: Option<Arc<ReaderSecret>>,
+    /// Cache of the dry runs.
+    catalogs: Mutex<CatalogCache>,
+}
+
+impl SharedDatabases {
+    pub(crate) fn new(chain: Arc<dyn SharedChain>) -> Self {
+        Self {
+            chain,
+            open: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn waiting_session_count(&self) -> usize {
+        let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let databases = open.values().filter_map(WeakDatabase::upgrade);
+        databases
+            .map(|database| database.waiting_session_count())
+            .sum()
+    }
+
+    /// Returns a database; `None` if the chain has none with the name.
+    pub(crate) fn open(&self, local: &Database, name: &str) -> Result<Option<Database>, SqlError> {
+        let Ok(name) = DatabaseName::new(name) else {
+            return Ok(None);
+        };
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(database) = open.get(&name).and_then(WeakDatabase::upgrade) {
+            return Ok(Some(database));
+        }
+        if StateRows::new(&*self.chain, name.clone())?
+            .metadata()?
+            .is_none()
+        {
+            return Ok(None);
+        }
+        let key = self.chain.account_key();
+        let database = Database::open_shared(SharedParts {
+            local: local.clone(),
+            chain: Arc::clone(&self.chain),
+            secret: key.map(|key| {
+                Arc::new(ReaderSecret::derive(
+                    key,
+                    self.chain.genesis(),
+                    name.as_str(),
+                ))
+            }),
+            name: name.clone(),
+            catalogs: Mutex::default(),
+        })?;
+        open.retain(|_, database| database.is_open());
+        open.insert(name, database.downgrade());
+        Ok(Some(database))
+    }
+}
+
+impl SharedParts {
+    /// Returns the account of the node.
+    fn account(&self) -> Option<Address> {
+        node_account(&*self.chain)
+    }
+}
+
+fn node_account(chain: &dyn SharedChain) -> Option<Address> {
+    chain.account_key().map(|key| key.public_key().address())
+}
+
+/// Opens a session on a shared database for a role of the local database.
+pub(crate) fn connect(
+    database: &Database,
+    mut login: Login,
+    (local_role, local_catalog): (&Role, &Catalog),
+    interrupt: Interrupt,
+) -> Result<ClientSession, pyralog_wire::SqlError> {
+    let shared = database
+        .shared()
+        .expect("the caller has opened a shared database");
+    let name = shared.name.as_str();
+    // The session signs with the key of the node, and reads its private columns.
+    let group = local_catalog
+        .find_role(name)
+        // Otherwise, a user could create a database with its own name.
+        .filter(|group| !group.has(RoleAttribute::Login))
+        .map_or(ObjectId::SUPERUSER, |group| group.id);
+    if !local_catalog.is_member(local_role.id, group) {
+        let error = pyralog_wire::SqlError::fatal(
+            "42501",
+            format!("permission denied for database \"{name}\""),
+        );
+        return Err(error.with_hint(format!(
+            "The user must be a superuser of this node, or a member of the local NOLOGIN role \"{name}\"."
+        )));
+    }
+    let account = match login
+        .settings
+        .iter()
+        .find(|(setting, _)| *setting == ACCOUNT_SETTING)
+    {
+        Some((_, text)) => Some(text.parse().map_err(|error| {
+            pyralog_wire::SqlError::fatal(
+                "22023",
+                format!("{ACCOUNT_SETTING} is not an address: {error}"),
+            )
+        })?),
+        None => shared.account(),
+    };
+    let text = account.as_ref().map(Address::to_string).unwrap_or_default();
+    login.settings.extend([(ACCOUNT_SETTING.to_owned(), text)]);
+    let catalog = database.snapshot()?.catalog;
+    let role = match account {
+        Some(account) => acting_role(&catalog, account),
+        None => Err(commit::no_key()),
+    };
+    let id = role.as_ref().map_or(ObjectId::READ_ALL_DATA, |role| *role);
+    let found = catalog
+        .role(id)
+        .expect("the role is predefined, or was just found");
+    let mut session = ClientSession::new(database.clone(), &login, (found, &catalog), interrupt)?;
+    session.client.account = account;
+    if let Err(error) = role {
+        let message = format!("the session is read-only: {}", error.message());
+        session
+            .events
+            .push(SessionEvent::Notice(pyralog_wire::SqlError::warning(
+                "01000", message,
+            )));
+    }
+    Ok(session)
+}

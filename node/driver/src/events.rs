@@ -81,7 +81,9 @@ pub enum Event {
         is_valid: bool,
     },
     /// Response to [`Command::BuildUnsealed`].
-    BuiltUnsealed(Arc<Block>),
+    ///
+    /// `None` means that it is too early for a block.
+    BuiltUnsealed(Option<Arc<Block>>),
     /// A miner has found the nonce of a block.
     Mined(Arc<Block>),
     /// Response to [`Command::CheckBranch`].

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use pyralog_chain::abci::AppResults;
 use pyralog_chain::mempool::BlockSpace;
 use pyralog_chain::{
-    Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, Ledger, Proposal,
-    ProvableState, Rules, StateReader, fees,
+    Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, InvalidBlock,
+    Ledger, Proposal, ProvableState, Rules, StateReader, fees,
 };
 use pyralog_forks::{Draft, LastFinal};
 use pyralog_primitives::block::{Block, Seal};
@@ -194,13 +194,15 @@ impl<R: StateReader> Executor<R> {
     }
 
     /// Builds a block that needs a seal, on a parent that need not be final.
+    ///
+    /// Returns `None` if no block with the time of the draft is valid.
     pub fn build_unsealed(
         &mut self,
         draft: &Draft,
         proposer: Address,
         evidence: Vec<Evidence>,
         transactions: &mut dyn Iterator<Item = Transaction>,
-    ) -> Result<Proposal, BuildError<R::Error>> {
+    ) -> Result<Option<Arc<Block>>, BuildError<R::Error>> {
         self.restore_branch(&draft.branch)
             .map_err(BuildError::OwnBlockRejected)?;
         let certificate = self.last_block.as_ref().map(|last| &last.certificate);
@@ -217,7 +219,12 @@ impl<R: StateReader> Executor<R> {
         let proposal = self
             .ledger
             .prepare_proposal(&draft.parent, block, transactions);
-        proposal.map_err(BuildError::OwnBlockRejected)
+        match proposal {
+            Ok(proposal) => Ok(Some(proposal.block)),
+            // The clock of this node is behind those of the validators that have finalized the parent.
+            Err(CheckError::Invalid(InvalidBlock::EarlyAttestations)) => Ok(None),
+            Err(error) => Err(BuildError::OwnBlockRejected(error)),
+        }
     }
 
     /// Validates a block on valid ancestors that are not final. Returns an outer error if the state cannot be

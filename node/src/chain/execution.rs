@@ -180,7 +180,7 @@ impl Execution {
         let proposal = self
             .executor
             .build_unsealed(draft, proposer, evidence, &mut transactions);
-        Ok(Event::BuiltUnsealed(proposal.map_err(Halt::Build)?.block))
+        Ok(Event::BuiltUnsealed(proposal.map_err(Halt::Build)?))
     }
 
     fn check_branch(&mut self, ancestors: &[Arc<Block>], body: &FullBlock) -> Result<Event, Halt> {

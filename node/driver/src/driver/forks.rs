@@ -220,7 +220,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     }
 
     /// Signs a block that the ledger has built, or passes it to the miners.
-    pub(super) fn on_built_unsealed(&mut self, block: Arc<Block>) -> Result<(), Halt> {
+    pub(super) fn on_built_unsealed(&mut self, block: Option<Arc<Block>>) -> Result<(), Halt> {
         let Some(forks) = &mut self.forks else {
             return Ok(());
         };
@@ -229,6 +229,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if let Some(draft) = forks.next_draft.take() {
             self.build_unsealed(draft);
         }
+        let Some(block) = block else {
+            return Ok(());
+        };
         if block.header.seal.is_work() {
             self.commands
                 .extend(is_mining.then_some(Command::Mine(Some(block))));

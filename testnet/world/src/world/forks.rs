@@ -30,7 +30,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 .executor
                 .build_unsealed(draft, proposer, evidence, &mut running.pool.all());
         let built = built.map_err(|error| unexpected(who, &error))?;
-        self.schedule_after(who, LEDGER_SPAN, Event::BuiltUnsealed(built.block));
+        self.schedule_after(who, LEDGER_SPAN, Event::BuiltUnsealed(built));
         Ok(())
     }
 

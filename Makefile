@@ -14,6 +14,8 @@ ROCKSDB_VERSION := $(shell sed -n '/^name = "librocksdb-sys"/{n;s/.*"\(.*\)"/\1/
 export ROCKSDB_LIB_DIR ?= $(CACHE)/rocksdb-$(ROCKSDB_VERSION)
 export ROCKSDB_STATIC ?= 1
 endif
+# Proof verifier of the web console, which the node includes.
+export PYRALOG_CONSOLE_VERIFIER ?= $(CARGO_TARGET_DIR)/console/verifier.js
 # Arguments of the node for `make run`, and of `pyralog-testnet up` for `make testnet`.
 FLAGS ?=
 # Time for each decoder in `make fuzz`, in seconds.
@@ -50,16 +52,17 @@ help: ## list all targets
 bootstrap: ## install missing packages on Debian and Ubuntu, or print their names
 	@scripts/bootstrap.sh
 	@$(if $(ROCKSDB_LIB_DIR),scripts/rocksdb.sh "$(ROCKSDB_LIB_DIR)")
+	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)"
 
 .PHONY: env
 env: ## print the environment in which plain cargo uses the same builds: eval "$(make env)"
-	@printf 'export %s=%q\n' CARGO_TARGET_DIR "$(CARGO_TARGET_DIR)"
+	@printf 'export %s=%q\n' CARGO_TARGET_DIR "$(CARGO_TARGET_DIR)" PYRALOG_CONSOLE_VERIFIER "$(PYRALOG_CONSOLE_VERIFIER)"
 	@$(if $(ROCKSDB_LIB_DIR),printf 'export %s=%q\n' ROCKSDB_LIB_DIR "$(ROCKSDB_LIB_DIR)" ROCKSDB_STATIC 1)
 
 .PHONY: build
-build: bootstrap ## build the node and the command line
+build: bootstrap ## build the node, the command line and the signer
 	$(call say,Building the node and the command line)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog
+	@$(CARGO) build --locked -p pyralog-node -p pyralog -p pyralog-signer
 	@printf '\n  export PATH="%s:$$PATH"\n\n' "$(CARGO_TARGET_DIR)/debug"
 
 .PHONY: run
@@ -77,6 +80,8 @@ testnet: bootstrap ## build, and start four validators in the background (FLAGS=
 .PHONY: test
 test: bootstrap lint ## run lints and all tests, as in CI
 	@scripts/test-tools.sh
+	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)" --required
+	@scripts/alerts.sh "$(CACHE)/promtool"
 	$(call say,Building all tests (the first time takes longest))
 	@$(CARGO) test --locked --workspace --no-run
 	$(call say,Running all tests)
@@ -141,7 +146,7 @@ abci: bootstrap ## run the ledger under CometBFT, and its kvstore and a Cosmos S
 	@scripts/abci.sh "$(CARGO_TARGET_DIR)/debug"
 
 .PHONY: sdk
-sdk: bootstrap ## test the client libraries and their examples, also in Chromium
+sdk: bootstrap ## test the client libraries, their examples and the web console, also in Chromium
 	$(call say,Building the programs)
 	@$(CARGO) test --locked --workspace --test program --test cli --test zk --test guides --no-run
 	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" all
@@ -183,6 +188,7 @@ docs: bootstrap ## build the book into docs/book
 
 .PHONY: package
 package: bootstrap ## build the release programs, and package them for Linux, Debian and containers
+	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)" --required
 	@scripts/package.sh
 
 .PHONY: fuzz

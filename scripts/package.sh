@@ -10,7 +10,7 @@ set -euo pipefail
 umask 022
 
 output=${CARGO_TARGET_DIR:?set by the Makefile}/package
-readonly programs=(pyralog pyralog-node pyralog-zk)
+readonly programs=(pyralog pyralog-node pyralog-signer pyralog-zk)
 gzip_level=9 deb_compression=xz
 [[ -z ${PYRALOG_FAST:-} ]] || gzip_level=1 deb_compression=none
 # Every Debian system has these, except perhaps libstdc++6.
@@ -18,7 +18,7 @@ readonly libraries='^(ld-linux.*|libc|libdl|libgcc_s|libm|libpthread|librt|libst
 
 if [[ -z ${PYRALOG_PROGRAMS:-} ]]; then
   printf '\n== Building the release programs (optimized: the first time takes minutes)\n'
-  cargo build --locked --release -p pyralog -p pyralog-node -p pyralog-zk-cli
+  cargo build --locked --release -p pyralog -p pyralog-node -p pyralog-signer -p pyralog-zk-cli
   PYRALOG_PROGRAMS=$CARGO_TARGET_DIR/release
 fi
 if [[ -z ${SOURCE_DATE_EPOCH:-} ]]; then
@@ -52,6 +52,7 @@ complete_for zsh zsh/site-functions/_pyralog
 install -m 644 LICENSE packaging/README.md "$tree"
 install -Dm 644 packaging/pyralog-node.service "$tree/lib/systemd/system/pyralog-node.service"
 install -Dm 644 packaging/sysusers.conf "$tree/lib/sysusers.d/pyralog.conf"
+install -Dm 644 -t "$tree/share/pyralog/monitoring" packaging/monitoring/{alerts.yml,dashboard.json,prometheus.yml}
 install -Dm 644 packaging/node.env "$tree/etc/pyralog/node.env"
 
 mkdir -p "$output"

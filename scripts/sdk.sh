@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
-# Tests the client libraries: sdk.sh BIN_DIR [unit|network|browser|all]...
+# Tests the client libraries: sdk.sh BIN_DIR [unit|network|browser|console|all]...
 #
 #   unit      generated code, formatting, types, test vectors; needs no programs
 #   network   Node and Python against real nodes and a malicious proxy, and the code of the guide
 #   browser   the TypeScript tests and the examples in Chromium
+#   console   the web console of the node in Chromium
 #
 # BIN_DIR has pyralog and pyralog-node. Works on a copy, and writes nothing into the checkout.
 set -euo pipefail
 
-PYRALOG_BIN=$(realpath "${1:?usage: sdk.sh BIN_DIR [unit|network|browser|all]...}")
+PYRALOG_BIN=$(realpath "${1:?usage: sdk.sh BIN_DIR [unit|network|browser|console|all]...}")
 PYRALOG_SOURCE=$(realpath "$(dirname "$0")/..")
 export PYRALOG_BIN PYRALOG_SOURCE PYTHONDONTWRITEBYTECODE=1
 suites=("${@:2}")
-[[ ${suites[*]:-all} != all ]] || suites=(unit network browser)
+[[ ${suites[*]:-all} != all ]] || suites=(unit network browser console)
 
 work=${CARGO_TARGET_DIR:-$HOME/.cache/pyralog}/sdk
 mkdir -p "$work"
@@ -39,6 +40,7 @@ for suite in "${suites[@]}"; do
     unit)
         python "$PYRALOG_SOURCE/sdk/generate.py" --check
         prettier --log-level=warn --check typescript/{src,test} tests examples '!**/generated'
+        prettier --log-level=warn --check --print-width 120 "$PYRALOG_SOURCE"/node/console/*.{js,css,html}
         ruff check --quiet --config python/pyproject.toml python generate.py
         ruff format --quiet --check --config python/pyproject.toml python generate.py
         mypy --strict --no-error-summary python/src
@@ -57,8 +59,12 @@ for suite in "${suites[@]}"; do
             'node --test-reporter=spec typescript/test/run.js chromium unit network' \
             'node --test-reporter=spec tests/examples.js'
         ;;
+    console)
+        command -v chromium >/dev/null || "$PYRALOG_SOURCE/scripts/install.sh" chromium
+        no_proxy='*' node --test-reporter=spec tests/console.js
+        ;;
     *)
-        echo "unknown suite $suite; expected unit, network, browser or all" >&2
+        echo "unknown suite $suite; expected unit, network, browser, console or all" >&2
         exit 2
         ;;
     esac

@@ -1,5 +1,6 @@
 //! Command-line arguments of the node.
 
+use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
@@ -33,8 +34,8 @@ defaults.
 
 Exit codes: 0 clean shutdown, 1 runtime error, 2 invalid usage, 70 inconsistent
 chain data, 73 data directory in use by another process, 74 I/O error or corrupt
-files, 78 invalid configuration or genesis document, system limit too low, or
-upgrade needed.
+files, 78 invalid configuration or genesis document, system limit too low,
+upgrade needed, or validator key in use elsewhere.
 Signals: SIGINT and SIGTERM shut down gracefully, a second one at once; SIGHUP
 reloads the log filter."
 )]
@@ -59,6 +60,12 @@ pub struct Args {
     /// Validate with this key from HOME/keys
     #[arg(long, value_name = "NAME", conflicts_with = "dev", group = "keys")]
     pub(crate) validator_key: Option<String>,
+    /// Validate with the key of the pyralog-signer at this address
+    #[arg(long, value_name = "IP:PORT", conflicts_with_all = ["dev", "validator_key", "failover"], requires = "signer_token_file")]
+    pub(crate) signer: Option<SocketAddr>,
+    /// Read the token of the signer from the first line of FILE
+    #[arg(long, value_name = "FILE", requires = "signer")]
+    pub(crate) signer_token_file: Option<PathBuf>,
     /// Sign the commits of shared databases with this key from HOME/keys
     #[arg(long, value_name = "NAME", group = "keys")]
     pub(crate) account_key: Option<String>,
@@ -99,6 +106,13 @@ pub struct Args {
     pub(crate) quiet: bool,
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
+}
+
+impl Args {
+    /// Reports whether the arguments name a validator key, here or in a signer.
+    pub(crate) const fn is_validator(&self) -> bool {
+        self.validator_key.is_some() || self.signer.is_some()
+    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -23,6 +23,8 @@ pub(crate) struct Banner<'a> {
     pub(crate) config: &'a Path,
     pub(crate) rpc: SocketAddr,
     pub(crate) metrics: SocketAddr,
+    /// Address of the web console; `None` if it is disabled.
+    pub(crate) console: Option<SocketAddr>,
     /// Address of the SQL database; `None` if it is disabled.
     pub(crate) database: Option<SocketAddr>,
     /// Address for peers; `None` if peer-to-peer networking is disabled.
@@ -63,6 +65,10 @@ impl Banner<'_> {
             Some(address) => database::psql(address),
             None => "none (database.enabled is false)".to_owned(),
         };
+        let console = match self.console {
+            Some(address) => format!("http://{address}"),
+            None => "none (console.enabled is false)".to_owned(),
+        };
         for (name, value) in [
             ("chain", chain),
             ("genesis", self.genesis.hash().to_string()),
@@ -73,6 +79,7 @@ impl Banner<'_> {
             ("config", self.config.display().to_string()),
             ("peer", p2p),
             ("database", database),
+            ("console", console),
             ("RPC", format!("http://{rpc}  ws://{rpc}")),
             ("metrics", format!("http://{metrics}/metrics")),
             ("health", format!("http://{metrics}/healthz?verbose")),

@@ -3,7 +3,6 @@
 //! It has its own directory, memory and threads, so that queries do not delay the chain. Data of the
 //! chain are [tables](crate::chain_tables) in it.
 
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -25,14 +24,12 @@ use crate::chain_tables::ChainTables;
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, read_text};
+use crate::listener::{Purpose, bind};
 use crate::rpc::QueryService;
 use crate::sql_metrics::DatabaseObserver;
 
 /// Name of the database.
 const NAME: &str = "pyralog";
-/// Number of ports that a development node tries. Too low: `make run` fails beside other servers.
-/// Too high: nobody notices.
-const PORT_COUNT: u16 = 10;
 
 /// Maximum size of the file with the password of the user `postgres`.
 const PASSWORD_BYTES_MAX: usize = 4096;
@@ -88,14 +85,9 @@ impl SqlServer {
             tries_next_ports,
         } = threads;
         let tls = load_tls(home, settings)?;
-        let port_count = if tries_next_ports { PORT_COUNT } else { 1 };
-        let listener = bind(settings.listen, port_count)?;
-        let failed = || NodeError::io("listen for", "SQL".as_ref());
-        let address = listener.local_addr().map_err(failed())?;
-        listener.set_nonblocking(true).map_err(failed())?;
-        let listener = {
+        let (listener, address) = {
             let _entered = runtime.enter();
-            TcpListener::from_std(listener).map_err(failed())?
+            bind(settings.listen, Purpose::DATABASE, tries_next_ports)?
         };
         let options = Options {
             cache: settings.cache,
@@ -205,28 +197,5 @@ fn read_password(path: &Path) -> Result<Zeroizing<String>, NodeError> {
     match text.lines().next() {
         None | Some("") => Err(NodeError::EmptyDatabasePassword(path.to_owned())),
         Some(password) => Ok(Zeroizing::new(password.to_owned())),
-    }
-}
-
-fn bind(address: SocketAddr, port_count: u16) -> Result<std::net::TcpListener, NodeError> {
-    let mut next = address;
-    loop {
-        match std::net::TcpListener::bind(next) {
-            Ok(listener) => return Ok(listener),
-            Err(error)
-                if error.kind() == ErrorKind::AddrInUse
-                    && next.port() - address.port() + 1 < port_count =>
-            {
-                next.set_port(next.port().saturating_add(1));
-            }
-            Err(source) => {
-                return Err(NodeError::Listen {
-                    address,
-                    what: "SQL",
-                    setting: "database.listen",
-                    source,
-                });
-            }
-        }
     }
 }

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use pyralog_files::OpenError as OpenFileError;
-use pyralog_keys::{KeystoreError, PasswordError, UnlockError};
 use pyralog_primitives::Address;
 use pyralog_replica::OpenError;
+use pyralog_signer::{ClientError, FileError};
 use pyralog_store::OpenError as StoreError;
 use pyralog_swarm::StartError;
 
@@ -42,20 +42,9 @@ pub enum NodeError {
         /// Cause.
         source: std::io::Error,
     },
-    /// A file exceeds its size limit.
-    #[error("{} exceeds the size limit of {bytes_max} bytes; check the path", path.display())]
-    TooLarge {
-        /// Path of the file.
-        path: PathBuf,
-        /// Size limit.
-        bytes_max: usize,
-    },
-    /// A file is not valid UTF-8.
-    #[error("{} is not valid UTF-8 text; check the path", path.display())]
-    InvalidUtf8 {
-        /// Path of the file.
-        path: PathBuf,
-    },
+    /// An input file cannot be used.
+    #[error(transparent)]
+    File(#[from] FileError),
     /// The genesis document is invalid.
     #[error("{} is not a valid genesis document:\n{mistakes}", path.display())]
     Genesis {
@@ -133,29 +122,13 @@ pub enum NodeError {
     /// The password of the validator key is missing.
     #[error("the validator key is encrypted; use --password-file FILE")]
     NoPassword,
-    /// The password file is invalid.
-    #[error("{}: {problem}", path.display())]
-    Password {
-        /// Path of the file.
-        path: PathBuf,
+    /// The remote signer cannot be used.
+    #[error("cannot use the remote signer at {address}: {source}; see `pyralog-signer --help`")]
+    Signer {
+        /// Address of the signer.
+        address: SocketAddr,
         /// Cause.
-        problem: PasswordError,
-    },
-    /// The key file is invalid.
-    #[error("{}: {problem}", path.display())]
-    Keystore {
-        /// Path of the file.
-        path: PathBuf,
-        /// Cause.
-        problem: KeystoreError,
-    },
-    /// The key could not be decrypted.
-    #[error("{}: {problem}", path.display())]
-    Unlock {
-        /// Path of the file.
-        path: PathBuf,
-        /// Cause.
-        problem: UnlockError,
+        source: ClientError,
     },
     /// The key is not that of a validator.
     #[error(
@@ -286,16 +259,14 @@ impl NodeError {
                 Exit::InUse
             }
             Self::Database(error) if error.is_in_use() => Exit::InUse,
+            Self::File(error) if error.is_io() => Exit::Io,
             Self::Io { .. }
             | Self::NodeKey { .. }
             | Self::Swarm(StartError::File(_))
             | Self::ConsensusData(_)
             | Self::Database(_)
             | Self::DatabaseCertificate(_)
-            | Self::DatabasePasswords(_)
-            | Self::TooLarge { .. }
-            | Self::InvalidUtf8 { .. }
-            | Self::Keystore { .. } => Exit::Io,
+            | Self::DatabasePasswords(_) => Exit::Io,
             Self::Genesis { .. }
             | Self::Config(_)
             | Self::Abci(_)
@@ -313,8 +284,8 @@ impl NodeError {
             | Self::Mempool(_) => Exit::Config,
             Self::Failover(_)
             | Self::ReplicatedConsensusData(_)
-            | Self::Password { .. }
-            | Self::Unlock { .. }
+            | Self::File(_)
+            | Self::Signer { .. }
             | Self::Listen { .. }
             | Self::Randomness(_)
             | Self::Swarm(_)

@@ -8,7 +8,7 @@
 //! | 70 | inconsistent chain data: find the cause before you restart the node |
 //! | 73 | data directory in use by another process |
 //! | 74 | I/O error or corrupt files |
-//! | 78 | invalid configuration or genesis document, system limit too low, or upgrade needed |
+//! | 78 | invalid configuration or genesis document, system limit too low, upgrade needed, or validator key in use elsewhere |
 
 use std::process::ExitCode;
 
@@ -27,7 +27,7 @@ pub enum Exit {
     InUse,
     /// I/O error or corrupt files.
     Io,
-    /// Invalid configuration or genesis document, system limit too low, or upgrade needed.
+    /// Invalid configuration or genesis document, system limit too low, upgrade needed, or validator key in use elsewhere.
     Config,
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pyralog_api::{CheckStatus, CheckView, HealthView};
 use pyralog_primitives::{DurationMs, TimestampMs};
 use pyralog_session::Database;
 use pyralog_store::{DiskSpace, Store};
@@ -34,6 +35,7 @@ pub(crate) struct Health {
     pub(crate) syncing: Arc<SyncStatus>,
     pub(crate) started: TimestampMs,
     pub(crate) is_disk_low: Arc<AtomicBool>,
+    pub(crate) has_remote_signer: bool,
 }
 
 impl Health {
@@ -96,13 +98,48 @@ impl Health {
     /// Runs all health checks.
     pub(crate) fn report(&self) -> HealthReport {
         let check = |name, state| Check { name, state };
-        HealthReport {
-            checks: vec![
-                check("store", self.store_state()),
-                check("disk", self.disk_state()),
-                check("chain", self.chain_state()),
-                check("clock", self.clock_state()),
-            ],
+        let mut checks = vec![
+            check("store", self.store_state()),
+            check("disk", self.disk_state()),
+            check("chain", self.chain_state()),
+            check("clock", self.clock_state()),
+        ];
+        checks.extend(
+            self.has_remote_signer
+                .then(|| check("signer", self.signer_state())),
+        );
+        HealthReport { checks }
+    }
+
+    /// Runs all health checks for an RPC client.
+    pub(crate) fn view(&self) -> HealthView {
+        let checks = self.report().checks.into_iter().map(|check| {
+            let (status, detail) = match check.state {
+                CheckState::Ok => (CheckStatus::Ok, None),
+                CheckState::Warn(detail) => (CheckStatus::Warning, Some(detail)),
+                CheckState::Failed(detail) => (CheckStatus::Failed, Some(detail)),
+            };
+            let name = check.name.to_owned();
+            CheckView {
+                name,
+                status,
+                detail,
+            }
+        });
+        HealthView {
+            checks: checks.collect(),
+            time: Clock::now(),
+        }
+    }
+
+    fn signer_state(&self) -> CheckState {
+        if self.metrics.consensus.is_signer_down() {
+            CheckState::Failed(
+                "the validator is waiting for its remote signer; see the log for the cause"
+                    .to_owned(),
+            )
+        } else {
+            CheckState::Ok
         }
     }
 

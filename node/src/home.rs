@@ -19,12 +19,13 @@
 //! Further instances of a chain use `CHAIN-N` in place of `CHAIN`.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{ErrorKind, Read, Write};
+use std::io::{ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use pyralog_config::home_directory;
 use pyralog_genesis::ChainId;
+use pyralog_signer::FileError;
 
 use crate::args::{Args, Command};
 use crate::error::NodeError;
@@ -104,10 +105,6 @@ impl Home {
         self.directory.join("admin-token")
     }
 
-    pub(crate) fn key(&self, name: &str) -> PathBuf {
-        self.directory.join("keys").join(format!("{name}.json"))
-    }
-
     /// Creates the directories with access for the owner only.
     pub(crate) fn create(&self) -> Result<(), NodeError> {
         let mut builder = DirBuilder::new();
@@ -120,19 +117,7 @@ impl Home {
 
 /// Reads a text file of limited size.
 pub(crate) fn read_text(path: &Path, bytes_max: usize) -> Result<String, NodeError> {
-    let failed = || NodeError::io("read", path);
-    let file = File::open(path).map_err(failed())?;
-    let mut bytes = Vec::new();
-    let mut limited = file.take(bytes_max as u64 + 1);
-    limited.read_to_end(&mut bytes).map_err(failed())?;
-    let path = || path.to_owned();
-    if bytes.len() > bytes_max {
-        return Err(NodeError::TooLarge {
-            path: path(),
-            bytes_max,
-        });
-    }
-    String::from_utf8(bytes).map_err(|_| NodeError::InvalidUtf8 { path: path() })
+    Ok(pyralog_signer::read_text(path, bytes_max)?)
 }
 
 /// Like [`read_text`], but returns `None` if the file does not exist.
@@ -141,7 +126,11 @@ pub(crate) fn read_text_if_exists(
     bytes_max: usize,
 ) -> Result<Option<String>, NodeError> {
     match read_text(path, bytes_max) {
-        Err(NodeError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
+        Err(NodeError::File(FileError::Io { source, .. }))
+            if source.kind() == ErrorKind::NotFound =>
+        {
+            Ok(None)
+        }
         read => read.map(Some),
     }
 }

@@ -1,28 +1,26 @@
 //! Inputs of a node: network, configuration and validator key.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
-use pyralog_keys::{Keystore, Password};
 use pyralog_primitives::{Height, SecretKey};
-use zeroize::Zeroizing;
+use pyralog_signer::{Endpoint, read_token, unlock_key};
 
 use crate::args::{Args, Command};
-use crate::chain::MinerSettings;
+use crate::chain::{MinerSettings, ValidatorKey};
 use crate::development;
 use crate::error::NodeError;
 use crate::home::{Home, read_text, read_text_if_exists, write_text};
 
-/// Defaults of development mode: a database, no limits per client address, and no peers.
-const DEVELOPMENT_SETTINGS: [(&str, &str); 4] = [
+/// Defaults of development mode: a console, a database, no limits per client address, and no peers.
+const DEVELOPMENT_SETTINGS: [(&str, &str); 5] = [
+    ("console.enabled", "true"),
     ("database.enabled", "true"),
     ("rpc.rate_limit", "0"),
     ("rpc.connections_per_address_max", "0"),
     ("p2p.enabled", "false"),
 ];
-/// Maximum size of a password file.
-const PASSWORD_BYTES_MAX: usize = 4096;
 
 /// The network that the genesis document defines.
 #[derive(Clone)]
@@ -67,7 +65,7 @@ impl ChainSpec {
 
 /// Checks that the command line suits the consensus of genesis.
 pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Result<(), NodeError> {
-    let (consensus, has_key) = (genesis.consensus(), args.validator_key.is_some());
+    let (consensus, has_key) = (genesis.consensus(), args.is_validator());
     let kind = consensus.kind();
     let is_external = has_app || matches!(args.command, Some(Command::Abci(_)));
     // With a membership, governance may introduce mining later.
@@ -77,7 +75,7 @@ pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Resul
     {
         "has no mining; remove --mine"
     } else if has_key && kind == ConsensusKind::Pow {
-        "has no validators; remove --validator-key, and mine with --mine N --mine-to ADDRESS"
+        "has no validators; remove --validator-key or --signer, and mine with --mine N --mine-to ADDRESS"
     } else if has_key && kind == ConsensusKind::Zoned && args.failover.is_none() && !is_external {
         "needs a cluster for each validator; create one with `pyralog cluster create`, and pass --failover DIR"
     } else if kind.has_forks() && args.failover.is_some() {
@@ -134,14 +132,20 @@ pub(crate) fn validator_key(
     args: &Args,
     home: &Home,
     (genesis, has_app): (&Genesis, bool),
-) -> Result<Option<SecretKey>, NodeError> {
-    let key = match &args.validator_key {
-        None if args.dev => development::validator_key(),
-        None => return Ok(None),
-        Some(name) => {
-            let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
-            unlock(&home.key(name), password)?
-        }
+) -> Result<Option<ValidatorKey>, NodeError> {
+    let key = if let Some(name) = &args.validator_key {
+        let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
+        ValidatorKey::Local(unlock_key(&home.directory, name, password)?)
+    } else if let (Some(address), Some(token_file)) = (args.signer, &args.signer_token_file) {
+        ValidatorKey::remote(Endpoint {
+            address,
+            token: read_token(token_file)?,
+            genesis: genesis.hash(),
+        })?
+    } else if args.dev {
+        ValidatorKey::Local(development::validator_key())
+    } else {
+        return Ok(None);
     };
     let given = key.public_key().address();
     let is_validator = genesis.validator_set().find(&given).is_some();
@@ -163,25 +167,5 @@ pub(crate) fn account_key(args: &Args, home: &Home) -> Result<Option<SecretKey>,
         return Ok(args.dev.then(development::account_key));
     };
     let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
-    unlock(&home.key(name), password).map(Some)
-}
-
-fn unlock(path: &Path, password_file: &Path) -> Result<SecretKey, NodeError> {
-    let text = Zeroizing::new(read_text(password_file, PASSWORD_BYTES_MAX)?);
-    let password = Password::new(text.lines().next().unwrap_or_default());
-    let password = password.map_err(|problem| NodeError::Password {
-        path: password_file.to_owned(),
-        problem,
-    })?;
-    let json = read_text(path, Keystore::FILE_BYTES_MAX)?;
-    let keystore = Keystore::from_json(json.as_bytes());
-    let keystore = keystore.map_err(|problem| NodeError::Keystore {
-        path: path.to_owned(),
-        problem,
-    })?;
-    let secret = keystore.decrypt(&password);
-    secret.map_err(|problem| NodeError::Unlock {
-        path: path.to_owned(),
-        problem,
-    })
+    Ok(Some(unlock_key(&home.directory, name, password)?))
 }

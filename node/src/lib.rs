@@ -25,6 +25,7 @@ mod file_limits;
 mod health;
 mod home;
 mod inputs;
+mod listener;
 mod node;
 mod peers;
 mod pool;
@@ -39,6 +40,7 @@ mod sync_status;
 mod threads;
 mod ticker;
 mod tx_gossip;
+mod web_console;
 
 pub use abci::AbciError;
 pub use args::Args;

@@ -31,8 +31,8 @@ use tokio::task::JoinSet;
 
 use crate::abci::{self, CometBft};
 use crate::chain::{
-    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed, Miner,
-    open_consensus_data, proposal_delay,
+    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
+    GuardedKey, Miner, NodeSigner, ValidatorKey, open_consensus_data, proposal_delay,
 };
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
@@ -42,6 +42,7 @@ use crate::file_limits::FileLimits;
 use crate::health::Health;
 use crate::home::Home;
 use crate::inputs::ChainSpec;
+use crate::listener::{Purpose, bind};
 use crate::peers;
 use crate::pool::{self, Pool, PoolHandle};
 use crate::rpc::{self, AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget};
@@ -49,6 +50,7 @@ use crate::shared_chain::NodeChain;
 use crate::sync_status::SyncStatus;
 use crate::threads::{JoinOnDrop, NamedThread, spawn};
 use crate::tx_gossip;
+use crate::web_console::WebConsole;
 
 /// A running node.
 pub(crate) struct Node {
@@ -62,6 +64,8 @@ pub(crate) struct Node {
     pub(crate) pool: PoolHandle,
     pub(crate) rpc: SocketAddr,
     pub(crate) metrics: SocketAddr,
+    /// Address of the web console; `None` if it is disabled.
+    pub(crate) console: Option<SocketAddr>,
     /// Address of the SQL database; `None` if it is disabled.
     pub(crate) database: Option<SocketAddr>,
     /// Address for peers; `None` if peer-to-peer networking is disabled.
@@ -74,14 +78,8 @@ pub(crate) struct Node {
 /// Engine that orders the blocks.
 pub(crate) enum ConsensusMode {
     /// The engine of the genesis document, with the validator key and its replicated files, if any.
-    BuiltIn(Box<(Option<SecretKey>, Option<ConsensusDisks>)>),
+    BuiltIn(Box<(Option<ValidatorKey>, Option<ConsensusDisks>)>),
     CometBft(Box<CometBft>),
-}
-
-/// Bound listeners of the node.
-struct Listeners {
-    rpc: TcpListener,
-    metrics: TcpListener,
 }
 
 impl Node {
@@ -95,7 +93,7 @@ impl Node {
         mut network: ChainSpec,
         consensus: ConsensusMode,
         home: &Home,
-        (settings, files): (Settings, FileLimits),
+        (settings, files, may_move_console): (Settings, FileLimits, bool),
         (p2p_runtime, sql_threads): (&Handle, Option<SqlThreads>),
     ) -> Result<Self, NodeError> {
         let replica = open(&network, home, &settings, files)?;
@@ -111,8 +109,11 @@ impl Node {
         };
         let database = sql_server.as_ref().map(|server| server.address);
         let admin_token = AdminToken::create(home.admin_token())?;
-        let listeners = listen(&settings).await?;
-        let (rpc, metrics_address) = listeners.addresses()?;
+        let (rpc_listener, rpc) = bind(settings.rpc.listen, Purpose::RPC, false)?;
+        let (metrics_listener, metrics_address) =
+            bind(settings.metrics.listen, Purpose::METRICS, false)?;
+        let console = WebConsole::bind(&settings.console, &network.genesis, may_move_console)?;
+        let console_address = console.as_ref().map(|console| console.address);
         let head = load_chain_head(&replica)?;
         set_initial_metrics(&metrics, &head, replica.store());
         let pool = start_pool(&settings, &head, replica.store(), &metrics)?;
@@ -134,7 +135,8 @@ impl Node {
             clock: Clock::start(),
             stop: stopped,
         };
-        let health = Arc::new(shared.health());
+        let has_remote_signer = matches!(&consensus, ConsensusMode::BuiltIn(signing) if matches!(signing.0, Some(ValidatorKey::Remote(..))));
+        let health = Arc::new(shared.health(has_remote_signer));
         health.check_disk_space();
         let mut tasks = JoinSet::new();
         let (key, swarm) = match consensus {
@@ -188,14 +190,20 @@ impl Node {
             queries: sql_server.as_ref().map(SqlServer::queries),
             app: abci::app_address(&settings.consensus)?.map(AppQueries::new),
             is_under_cometbft,
-            ..shared.context(network, key.as_ref(), &settings, peers.clone(), admin_token)
+            ..shared.context(
+                network,
+                key.as_ref(),
+                &settings,
+                peers.clone(),
+                (admin_token, Arc::clone(&health)),
+            )
         };
         let puzzles = rpc::PuzzleGate::new(&settings.rpc, context.genesis.hash(), shared.clock)?;
         let sql_database = sql_server.as_ref().map(|server| server.database().clone());
         let anchors = anchor_settings(&context.genesis, home, &settings.database, rpc)?;
         let watched = (peers.clone(), sql_database);
         tasks.spawn(Arc::clone(&health).run(watched, shared.stop.clone()));
-        tasks.spawn(shared.clone().serve_health(listeners.metrics, health));
+        tasks.spawn(shared.clone().serve_health(metrics_listener, health));
         if let Some(server) = sql_server {
             // An anchor is useful only with the proof of its block.
             if let Some(anchors) = anchors.filter(|_| !is_under_cometbft) {
@@ -215,7 +223,13 @@ impl Node {
             let tables = shared.tables(&context, server.database().downgrade());
             tasks.spawn(server.serve(tables, shared.stop.clone()));
         }
-        let server = rpc::serve(listeners.rpc, Arc::new(context), puzzles, shared.clock);
+        let server = rpc::serve(
+            rpc_listener,
+            console,
+            Arc::new(context),
+            puzzles,
+            shared.clock,
+        );
         // As late as possible: the swarm reports the addresses of the interfaces one by one.
         let p2p = peers.as_ref().and_then(SwarmHandle::advertised_address);
         let SharedHandles {
@@ -236,6 +250,7 @@ impl Node {
             pool,
             rpc,
             metrics: metrics_address,
+            console: console_address,
             database,
             p2p,
             swarm,
@@ -308,11 +323,26 @@ impl SharedHandles {
         network: &ChainSpec,
         home: &Home,
         settings: &Settings,
-        (key, disks): (Option<&SecretKey>, Option<ConsensusDisks>),
+        (key, disks): (Option<&ValidatorKey>, Option<ConsensusDisks>),
         (replica, app, channels): (Replica, Option<ExternalApp>, Option<Channels<SwarmChannel>>),
     ) -> Result<Vec<NamedThread>, NodeError> {
         let is_takeover = disks.is_some();
-        let memory = open_consensus(network, home, (key, disks))?;
+        let memory = open_consensus(network, home, (key.and_then(ValidatorKey::local), disks))?;
+        let remote = key.map(ValidatorKey::connect).transpose()?.flatten();
+        let guarded = memory
+            .signer
+            .map(|signer| GuardedKey::Local(Box::new(signer)));
+        let guarded = guarded.or(remote.map(|client| GuardedKey::Remote(Box::new(client))));
+        let signer = guarded.zip(key).map(|(guarded, key)| NodeSigner {
+            key: guarded,
+            public_key: key.public_key(),
+            genesis: network.genesis.hash(),
+            check_height: settings.consensus.double_sign_check_height,
+            store: Arc::clone(&self.store),
+            feed: Arc::clone(&self.feed),
+            metrics: Arc::clone(&self.metrics),
+            stop: self.stop.clone(),
+        });
         let own = key.map(|key| key.public_key().address());
         let keep = settings.store.keep_blocks;
         let consensus = replica.ledger.rules().config.consensus.current;
@@ -323,7 +353,7 @@ impl SharedHandles {
             engine: AnyEngine::of(&consensus, own),
             engine_switch: |engine, consensus, own| *engine = AnyEngine::of(consensus, own),
             miner: self.miner.clone(),
-            signer: memory.signer,
+            signer,
             logs: memory.logs,
             network: channels,
             proposer: own,
@@ -373,8 +403,9 @@ impl SharedHandles {
         peers::follow_validators(swarm.handle(), self.feed.subscribe(), self.stop.clone())
     }
 
-    fn health(&self) -> Health {
+    fn health(&self, has_remote_signer: bool) -> Health {
         Health {
+            has_remote_signer,
             store: Arc::clone(&self.store),
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
@@ -387,10 +418,10 @@ impl SharedHandles {
     fn context(
         &self,
         network: ChainSpec,
-        key: Option<&SecretKey>,
+        key: Option<&ValidatorKey>,
         settings: &Settings,
         peers: Option<SwarmHandle>,
-        admin_token: AdminToken,
+        (admin_token, health): (AdminToken, Arc<Health>),
     ) -> RpcContext {
         RpcContext {
             genesis: network.genesis,
@@ -410,6 +441,7 @@ impl SharedHandles {
             app: None,
             is_under_cometbft: false,
             admin_token,
+            health,
             stop: self.stop.clone(),
             settings: settings.rpc.clone(),
         }
@@ -461,41 +493,6 @@ fn open(
     let memory_max = settings.ledger.memory_max;
     let opened = Replica::open(&home.store(), &network.genesis, options, memory_max);
     opened.map_err(NodeError::from)
-}
-
-async fn listen(settings: &Settings) -> Result<Listeners, NodeError> {
-    async fn bind(
-        address: SocketAddr,
-        what: &'static str,
-        setting: &'static str,
-    ) -> Result<TcpListener, NodeError> {
-        let failed = |source| NodeError::Listen {
-            address,
-            what,
-            setting,
-            source,
-        };
-        TcpListener::bind(address).await.map_err(failed)
-    }
-    Ok(Listeners {
-        rpc: bind(settings.rpc.listen, "calls", "rpc.listen").await?,
-        metrics: bind(
-            settings.metrics.listen,
-            "metrics and health",
-            "metrics.listen",
-        )
-        .await?,
-    })
-}
-
-impl Listeners {
-    fn addresses(&self) -> Result<(SocketAddr, SocketAddr), NodeError> {
-        let address = |listener: &TcpListener| {
-            let failed = NodeError::io("ask for the address of", "a listener".as_ref());
-            listener.local_addr().map_err(failed)
-        };
-        Ok((address(&self.rpc)?, address(&self.metrics)?))
-    }
 }
 
 /// Returns the last durable block.

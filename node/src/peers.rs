@@ -7,14 +7,12 @@ use std::sync::Arc;
 use pyralog_config::{P2pSettings, PeerNames};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
-use pyralog_swarm::{
-    Clock, ConnectionLimits, PeerAddress, Swarm, SwarmHandle, SwarmSettings, ValidatorProof,
-};
+use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmHandle, SwarmSettings};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-use crate::chain::ChainHead;
+use crate::chain::{ChainHead, ValidatorKey};
 use crate::error::NodeError;
 use crate::home::{Home, read_text_if_exists, write_secret};
 use crate::inputs::ChainSpec;
@@ -27,7 +25,7 @@ pub(crate) async fn join(
     network: &ChainSpec,
     home: &Home,
     settings: &P2pSettings,
-    validator: Option<&SecretKey>,
+    validator: Option<&ValidatorKey>,
     runtime: &Handle,
 ) -> Result<Option<Swarm>, NodeError> {
     if !settings.enabled {
@@ -41,7 +39,9 @@ pub(crate) async fn join(
     let node_key = load_key(home.node_key())?;
     let genesis = network.genesis.hash();
     let own = PeerId::new(node_key.public_key());
-    let proof = validator.map(|key| ValidatorProof::sign(key, genesis, own));
+    let proof = validator
+        .map(|key| key.prove_node(genesis, own))
+        .transpose()?;
     let swarm = SwarmSettings {
         node_key,
         chain_id: network.genesis.chain_id().to_string(),

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
-use crate::chain::retire_guard;
+use crate::chain::{ValidatorKey, retire_guard};
 use crate::database::{self, SqlThreads};
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
@@ -62,11 +62,21 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     let key = validator_key(args, &home, (&network.genesis, has_app))?;
     network.account_key = crate::inputs::account_key(args, &home)?;
     let abci = match &args.command {
+        Some(Command::Abci(_)) if args.signer.is_some() => {
+            return Err(AbciError::Unsupported(
+                "CometBFT cannot use pyralog-signer; remove --signer",
+            )
+            .into());
+        }
         Some(Command::Abci(AbciArgs {
             command: Some(AbciCommand::Init { dir }),
             ..
         })) => {
-            abci::init_home(dir, &network.genesis, key.as_ref())?;
+            abci::init_home(
+                dir,
+                &network.genesis,
+                key.as_ref().and_then(ValidatorKey::local),
+            )?;
             print_text(&format!(
                 "wrote {0}; next: cometbft init --home {0}\n",
                 dir.display()
@@ -83,8 +93,14 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     write_files(&home, &network)?;
     let log = start_log(args, &loaded)?;
     let has_line = has_status_line(args, &loaded);
-    let database_port = loaded.origin("database.listen");
-    let tries_next_ports = args.dev && database_port.is_some_and(|origin| !origin.is_explicit());
+    let may_move = |key| {
+        args.dev
+            && loaded
+                .origin(key)
+                .is_some_and(|origin| !origin.is_explicit())
+    };
+    let tries_next_ports = may_move("database.listen");
+    let may_move_console = may_move("console.listen");
     let mut settings = loaded.into_settings();
     let files = apply_file_limits(&mut settings)?;
     // Dropped last, because the shutdown may hang until everything else is dropped.
@@ -129,7 +145,7 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
                     None => ConsensusMode::BuiltIn(Box::new((signing_key, disks))),
                 };
                 let runtimes = (p2p_runtime.handle(), sql_threads.clone());
-                let settings = (settings.clone(), files);
+                let settings = (settings.clone(), files, may_move_console);
                 let node = Node::start(network.clone(), consensus, &home, settings, runtimes).await;
                 let mut node = node.map_err(|error| start_error(error, failover.is_some()))?;
                 publish_addresses(&home, &node)?;
@@ -249,6 +265,7 @@ fn banner(
         config: &home.config(),
         rpc: node.rpc,
         metrics: node.metrics,
+        console: node.console,
         database: node.database,
         p2p: node.p2p,
         validator,

@@ -13,6 +13,11 @@ export async function bundle(path) {
   return (await build({ entryPoints: [path], bundle: true, format: "esm", write: false })).outputFiles[0].text;
 }
 
+export function launchBrowser() {
+  const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+}
+
 /** Serves what `read` returns for each path, and starts a browser. */
 export async function startBrowser(read) {
   const server = createServer(async ({ url }, response) => {
@@ -25,7 +30,5 @@ export async function startBrowser(read) {
     }
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
-  const browser = await chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
-  return { browser, origin: `http://127.0.0.1:${server.address().port}` };
+  return { browser: await launchBrowser(), origin: `http://127.0.0.1:${server.address().port}` };
 }

@@ -53,6 +53,7 @@ class NodeProcess {
       `rpc.listen=${host}:26657`,
       `p2p.listen=${node.peerAddress}`,
       `metrics.listen=${host}:26660`,
+      `console.listen=${host}:1317`,
       `database.listen=${host}:25432`,
       "store.free_bytes_min=64MiB",
     ];
@@ -104,6 +105,15 @@ export async function startFixedNetwork(directory) {
   const genesis = join(node.home, "net.toml");
   fs.writeFileSync(genesis, (await node.client.genesis()).document);
   return { node, anchor: await node.anchor(genesis) };
+}
+
+/** Starts a development node and one peer, and returns the origin of its console. */
+export async function startConsoleNetwork(directory) {
+  const [node, peer] = ["console", "peer"].map((name) => NodeProcess.create(directory, name));
+  await node.start("--dev", "--set", "p2p.enabled=true");
+  const address = await poll("the address for peers", async () => (await node.client.peers()).address);
+  await peer.start("--genesis", join(node.home, "dev-local/genesis.toml"), "--set", `p2p.persistent_peers=${address}`);
+  return { node, origin: node.url.replace(":26657", ":1317") };
 }
 
 function genesisDocument(sections) {

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 /// Programs, and the packages that build them.
-const PACKAGES: [(&str, &str); 4] = [
+const PACKAGES: [(&str, &str); 5] = [
+    ("pyralog-signer", "pyralog-signer"),
     ("pyralog-node", "pyralog-node"),
     ("pyralog", "pyralog"),
     ("pyralog-zk", "pyralog-zk-cli"),

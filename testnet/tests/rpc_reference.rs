@@ -350,6 +350,7 @@ fn field_table(method: &str) -> String {
         "pyralog_submitTransaction" => &[("", "SubmitResponse")],
         "pyralog_simulateTransaction" => &[("", "SimulationResult")],
         "pyralog_status" => &[("", "NodeStatus")],
+        "pyralog_health" => &[("", "HealthView"), ("checks[].", "CheckView")],
         "pyralog_block" => &[("", "BlockView")],
         "pyralog_receipts" => &[("[].", "Receipt")],
         "pyralog_receipt" => &[("", "ReceiptView")],

@@ -137,6 +137,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Anchor,
         &[Primitives, Genesis, Cluster, Records, Chain, Api],
     ),
+    (
+        "node/signer",
+        Node,
+        &[Primitives, Keys, Genesis, Consensus, Guard, Files, Config],
+    ),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),

@@ -16,4 +16,4 @@ mod output;
 
 pub use error::ConsoleError;
 pub use exit::{CommandError, Exit, run};
-pub use output::{Console, Format, Row, format_rows, format_table};
+pub use output::{Console, Format, Row, format_rows, format_table, wrap};

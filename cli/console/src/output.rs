@@ -142,6 +142,20 @@ impl Console {
     }
 }
 
+/// Breaks text at spaces into lines of at most `width` characters. A longer word gets a line of its own.
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
+                line.extend([" ", word]);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
 /// Row of a table: name and value.
 pub type Row = (&'static str, String);
 

@@ -15,6 +15,7 @@ mod keys;
 mod light;
 mod mirror;
 mod network;
+mod operations;
 mod peers;
 mod proofs;
 mod queries;
@@ -61,6 +62,7 @@ pub(crate) use keys::{
 pub(crate) use light::{ServeLight, SyncOptions, TrustLevel, TrustOptions};
 pub(crate) use mirror::MirrorTables;
 pub(crate) use network::{JoinNetwork, NetworkCommand, NewNetwork};
+pub(crate) use operations::{RunDoctor, ShowTop};
 pub(crate) use peers::{AddPeer, AdminTokenSource, BanPeer, PeersCommand, UnbanPeer};
 pub(crate) use proofs::{
     CompareTreeHeads, LightCommand, ProofCommand, ProofSubject, ProofTarget, ProveRange,
@@ -292,6 +294,26 @@ Examples:
     Peers(PeersCommand),
     /// Show the status of a node
     Status,
+    /// Watch a node live: health, blocks, validators and peers
+    #[command(after_help = "\
+Keys: 1 to 3 or Tab select a table, the arrows scroll it, q quits. If the output
+is not a terminal, prints one screen and exits.
+
+Examples:
+  pyralog top
+  pyralog top --once --node http://10.0.0.2:26657")]
+    Top(ShowTop),
+    /// Diagnose the node on this machine, and suggest fixes
+    #[command(after_help = "\
+Checks configuration, keys, disk, limits, ports, clock and peers, whether or not
+the node runs. Changes nothing. Run it as the user of the node, with its
+environment: it sees config.toml and PYRALOG_* variables, but not the node's
+--set flags. Exits with 1 if a check fails; warnings do not count.
+
+Examples:
+  pyralog doctor
+  sudo -u pyralog pyralog --home /var/lib/pyralog doctor")]
+    Doctor(RunDoctor),
     /// Wait until the API of a node responds
     #[command(after_help = "\
 Examples:

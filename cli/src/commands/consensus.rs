@@ -38,15 +38,8 @@ pub(super) fn explain(file: &Path, console: &Console) -> Result<(), CliError> {
 
 /// Breaks a value into rows, of which the first has the name.
 fn wrap(name: &'static str, text: &str) -> Vec<Row> {
-    let mut rows: Vec<Row> = Vec::new();
-    for word in text.split(' ') {
-        match rows.last_mut() {
-            Some((_, line)) if line.len() + 1 + word.len() <= VALUE_WIDTH_MAX => {
-                line.extend([" ", word]);
-            }
-            Some(_) => rows.push(("", word.to_owned())),
-            None => rows.push((name, word.to_owned())),
-        }
-    }
-    rows
+    let names = std::iter::once(name).chain(std::iter::repeat(""));
+    names
+        .zip(pyralog_console::wrap(text, VALUE_WIDTH_MAX))
+        .collect()
 }

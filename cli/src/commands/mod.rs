@@ -7,6 +7,7 @@ mod claim;
 mod cluster;
 mod consensus;
 mod db;
+mod doctor;
 mod document_digest;
 mod events;
 pub(crate) mod evidence;
@@ -25,6 +26,7 @@ mod membership_state;
 mod mirror;
 pub(crate) mod monitor;
 mod network;
+mod node_report;
 mod peers;
 mod proofs;
 mod queries;
@@ -41,6 +43,7 @@ mod status;
 pub(crate) mod storage;
 pub(crate) mod timelock;
 mod timestamps;
+mod top;
 mod transactions;
 mod tree_heads;
 mod validator;
@@ -110,6 +113,8 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Sql(args) => return sql::run(args, context),
         Command::Peers(verb) => peers::run(verb, context)?,
         Command::Status => status::show(context)?,
+        Command::Top(args) => top::run(args, context)?,
+        Command::Doctor(args) => return doctor::run(args, context),
         Command::WaitApi(args) => status::wait(args, context)?,
         Command::Completions { shell } => print_completions(*shell, console)?,
     }

@@ -44,7 +44,7 @@ const PARAMETERS: [(&str, &str); 6] = [
 const BALANCE: &str = "1000000";
 /// Number of blocks in a row after which a connected member counts as not signing. Too low: a slow member is
 /// reported, because a certificate needs only a quorum. Too high: a stuck one is found late.
-const MISSED_COUNT_MAX: u64 = 20;
+pub(super) const MISSED_COUNT_MAX: u64 = 20;
 
 /// Public data of a founding member.
 #[derive(Serialize, Deserialize)]

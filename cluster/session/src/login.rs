@@ -139,12 +139,23 @@ impl Database {
         application_name: &str,
         interrupt: Interrupt,
     ) -> Result<ClientSession, SqlError> {
+        self.connect_superuser_to(None, application_name, interrupt)
+            .await
+    }
+
+    /// Like [`Self::connect_superuser`], for the shared database with this name, if there is one.
+    pub async fn connect_superuser_to(
+        &self,
+        database: Option<&str>,
+        application_name: &str,
+        interrupt: Interrupt,
+    ) -> Result<ClientSession, SqlError> {
         let catalog = self.snapshot()?.catalog;
         let number = self.next_number() % u64::from(i32::MAX.unsigned_abs());
         let number = i32::try_from(number).expect("the remainder is less than the divisor");
         let login = Login {
             user: catalog.role_name(ObjectId::SUPERUSER),
-            database: self.origin().database.to_string(),
+            database: database.map_or_else(|| self.origin().database.to_string(), str::to_owned),
             settings: [("application_name".to_owned(), application_name.to_owned())].into(),
             address: ([127, 0, 0, 1], 0).into(),
             is_encrypted: false,

@@ -59,7 +59,7 @@ pub use guard::{Guard, OpenReport};
 pub use interchange::{
     INTERCHANGE_BYTES_MAX, INTERCHANGE_VERSION, ImportReport, Interchange, SIGNED_COUNT_MAX,
 };
-pub use location::{GUARD_DIRECTORY, GUARD_FILE_EXTENSION, guard_path};
+pub use location::{GUARD_DIRECTORY, GUARD_FILE_EXTENSION, RETIRED_FILE_EXTENSION, guard_path};
 pub use position::PositionText;
 pub use record::FILE_BYTES_MAX;
 pub use signed::{SignedPosition, SigningRoot};

@@ -13,6 +13,8 @@ use pyralog_primitives::{Address, GenesisHash};
 pub const GUARD_DIRECTORY: &str = "guard";
 /// File name extension of a guard.
 pub const GUARD_FILE_EXTENSION: &str = "guard";
+/// File name extension of a guard after a cluster has taken it over.
+pub const RETIRED_FILE_EXTENSION: &str = "in-cluster";
 
 /// Number of bytes of the genesis hash in the file name: enough to distinguish networks,
 /// and readable.

@@ -40,8 +40,8 @@ pub use events::{BlockItem, EventFilter, EventItem, EventRecord};
 pub use hex::{Hex, HexValueError};
 pub use methods::{PyralogClient, PyralogServer};
 pub use node_views::{
-    BlockView, ConfirmationsView, GenesisView, Limits, MiningJobView, NodeStatus, ReceiptView,
-    ValidatorView, ValidatorsView,
+    BlockView, CheckStatus, CheckView, ConfirmationsView, GenesisView, HealthView, Limits,
+    MiningJobView, NodeStatus, ReceiptView, ValidatorView, ValidatorsView,
 };
 pub use openapi::{ROUTES, Route, http_status, openapi_document};
 pub use openrpc::openrpc_document;

@@ -15,10 +15,10 @@ use serde_json::{Map, Value};
 
 use crate::{
     AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
-    EventFilter, EventItem, GenesisView, Hex, Limits, MiningJobView, NodeStatus, PeersView,
-    QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView,
-    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
-    WaitFor, WorkChallenge,
+    EventFilter, EventItem, GenesisView, HealthView, Hex, Limits, MiningJobView, NodeStatus,
+    PeersView, QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult,
+    StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus,
+    ValidatorsView, WaitFor, WorkChallenge,
 };
 
 type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
@@ -114,6 +114,8 @@ pub(crate) const METHODS: &[Method] = &[
         "true if the nonce solves a recent job"),
     method::<NodeStatus>("pyralog_status", "Returns the status of the node.", &[],
         "{version, chain_id, genesis, consensus, finality, head_height, height, block, time, state_root, oldest, syncing, peers, pending, base_fee, validator}"),
+    method::<HealthView>("pyralog_health", "Returns the results of the health checks.", &[],
+        "{checks: [{name, status, detail}], time}"),
     method::<BlockView>("pyralog_block", "Returns a block and its quorum certificate; the last block if no height is given.",
         &[optional::<Height>("height", HEIGHT)], "{id, block, certificate}"),
     method::<Vec<Receipt>>("pyralog_receipts", "Returns the receipts of a block in transaction order.",
@@ -167,7 +169,8 @@ pub(crate) const METHODS: &[Method] = &[
         "Runs one SQL statement in the database of the node and commits it. Needs the admin token.",
         &[required::<String>("sql", "statement, with $1, $2, … for parameters"),
             optional::<Vec<Value>>("parameters", "list of values: null, numbers, booleans, JSON for jsonb, and strings with PostgreSQL's text"),
-            optional::<QueryFormat>("format", "json (default) or arrow")],
+            optional::<QueryFormat>("format", "json (default) or arrow"),
+            optional::<String>("database", "name of a shared database; without one, the local database")],
         "{columns: [{name, type}], rows, arrow, command, row_count}"),
     method::<GenesisView>("pyralog_genesis", "Returns the genesis document and its hash.", &[], "{hash, chain_id, document}"),
     method::<Limits>("pyralog_limits", "Returns the limits of this node.", &[], "limits by name"),

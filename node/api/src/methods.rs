@@ -17,10 +17,10 @@ use serde_json::{Map, Value};
 
 use crate::{
     AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
-    EventFilter, EventItem, GenesisView, Hex, MiningJobView, NodeStatus, PeersView, QueryFormat,
-    QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView, StatementsView,
-    Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView, WaitFor,
-    WorkChallenge,
+    EventFilter, EventItem, GenesisView, HealthView, Hex, MiningJobView, NodeStatus, PeersView,
+    QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView,
+    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
+    WaitFor, WorkChallenge,
 };
 
 /// RPC methods of a node. [`crate::openrpc_document`] describes each.
@@ -86,6 +86,10 @@ pub trait Pyralog {
     /// Returns the status of the node.
     #[method(name = "status")]
     async fn node_status(&self) -> Result<NodeStatus, ErrorObjectOwned>;
+
+    /// Returns the results of the health checks.
+    #[method(name = "health")]
+    async fn health(&self) -> Result<HealthView, ErrorObjectOwned>;
 
     /// Returns a block; the last one if no height is given.
     #[method(name = "block")]
@@ -221,6 +225,7 @@ pub trait Pyralog {
         sql: String,
         parameters: Option<Vec<Box<RawValue>>>,
         format: Option<QueryFormat>,
+        database: Option<String>,
     ) -> Result<QueryResult, ErrorObjectOwned>;
 
     /// Subscribes to events, from the next block on or after a cursor.

@@ -51,6 +51,38 @@ pub struct NodeStatus {
     pub validator: Option<Address>,
 }
 
+/// Results of the health checks of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct HealthView {
+    /// The checks of `/healthz`.
+    pub checks: Vec<CheckView>,
+    /// Current time by the clock of the node.
+    pub time: TimestampMs,
+}
+
+/// Result of a health check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckView {
+    /// Name of the check.
+    pub name: String,
+    /// `ok`, `warning` or `failed`.
+    pub status: CheckStatus,
+    /// Cause of a warning or failure.
+    pub detail: Option<String>,
+}
+
+/// Outcome of a health check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CheckStatus {
+    /// The check passed.
+    Ok,
+    /// The node works, but needs attention.
+    Warning,
+    /// The node does not work.
+    Failed,
+}
+
 /// A block with its finality certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BlockView {

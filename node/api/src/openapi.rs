@@ -40,6 +40,7 @@ const fn post(path: &'static str, method: &'static str) -> Route {
 /// All routes. The first one that matches a path applies.
 pub const ROUTES: &[Route] = &[
     get("/v1/status", "pyralog_status"),
+    get("/v1/health", "pyralog_health"),
     get("/v1/genesis", "pyralog_genesis"),
     get("/v1/limits", "pyralog_limits"),
     get("/v1/validators", "pyralog_validators"),

@@ -43,7 +43,7 @@ pub use layers::Layers;
 pub use loaded::{Entry, LoadedConfig, PORTS_PER_INSTANCE};
 pub use origin::{LineNumber, Origin};
 pub use settings::{
-    ConsensusSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings, LogFormat,
-    LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,
+    ConsensusSettings, ConsoleSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings,
+    LogFormat, LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,
     RpcSettings, Settings, StoreSettings,
 };

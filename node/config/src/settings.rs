@@ -193,6 +193,14 @@ settings! {
         /// Listen address.
         listen: SocketAddr = "127.0.0.1:26660", ANY;
     }
+    /// Web console: blocks, accounts, SQL and health in a browser.
+    console: ConsoleSettings {
+        /// Serve the console.
+        enabled: bool = "false", ANY;
+        /// Listen address. The port also serves the JSON-RPC API, with the limits
+        /// of `rpc`.
+        listen: SocketAddr = "127.0.0.1:1317", ANY;
+    }
     /// Log output on standard error.
     log: LogSettings {
         /// Line format: pretty for people, logfmt or json for machines.
@@ -235,7 +243,7 @@ settings! {
             at_least(8 * MIB, "each query reads from disk")
                 .at_most(TIB, "no machine has the memory");
     }
-    /// Application that consensus drives.
+    /// Application that consensus drives, and checks before a validator signs.
     consensus: ConsensusSettings {
         /// `ledger`, or an ABCI application beside it: `abci:tcp://HOST:PORT` or
         /// `abci:unix://PATH`. All nodes of a network must run the same application.
@@ -243,6 +251,13 @@ settings! {
         /// File with the genesis state of the ABCI application, which `InitChain` passes
         /// to it: the `app_state` of a genesis file of `CometBFT`.
         app_state: FilePath = "", ANY;
+        /// Number of recent blocks that a validator searches for votes of its key that
+        /// its signing guard does not know. If it finds one, it exits instead of
+        /// signing. 0 disables the search.
+        double_sign_check_height: BlockCount = "32",
+            at_least(1, "the node searches no block; use 0 to disable the search")
+                .at_most(1_000, "the search delays a vote by many seconds")
+                .or_zero();
     }
     /// Storage of the chain.
     store: StoreSettings {

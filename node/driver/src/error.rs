@@ -15,7 +15,7 @@ pub enum Halt {
     /// The consensus log cannot be written. The node sends nothing more.
     #[error("cannot write the consensus log: {0}")]
     Log(WalError),
-    /// The signing guard cannot be written. The node signs nothing more.
+    /// The key cannot sign safely. The node signs nothing more.
     #[error(transparent)]
     Signer(SignError),
     /// The consensus changes, and the host has no other engine.

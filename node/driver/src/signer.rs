@@ -50,6 +50,28 @@ pub enum SignError {
     /// The signing guard cannot be written. The node stops.
     #[error("cannot write the signing guard: {0}")]
     GuardWriteFailed(DiskError),
+    /// The chain has a vote of the key that its guard does not know. The node stops.
+    #[error(
+        "block {height} has a vote of this key that the signing guard has no record of: another node \
+         uses the key, or the guard was lost; stop the other node, and import its signing history \
+         with `pyralog validator guard import`"
+    )]
+    UnknownVote {
+        /// Height of the block.
+        height: Height,
+    },
+    /// The chain cannot be searched for such votes. The node stops.
+    #[error("cannot search the chain for votes of this key: {0}")]
+    UnreadableChain(String),
+    /// The guard of a remote signer has changed without a request of this node. The node stops.
+    #[error(
+        "the remote signer's watermark differs from this node's: another node uses the signer, or \
+         its guard was replaced; find the cause before you restart the node"
+    )]
+    GuardChanged,
+    /// The node is stopping, and waits no longer for a remote signer.
+    #[error("the node stopped while it waited for the remote signer")]
+    Interrupted,
 }
 
 impl From<GuardError> for SignError {

@@ -9,14 +9,14 @@ use pyralog_disk::{Disk, DiskError};
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
 use pyralog_files::FileDisk;
-use pyralog_guard::{ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, guard_path};
+use pyralog_guard::{
+    ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, RETIRED_FILE_EXTENSION, guard_path,
+};
 use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 
 /// Files of the write-ahead logs, one for even and one for odd heights.
 const LOG_FILES: [&str; 2] = ["even.log", "odd.log"];
 
-/// Ending of the name of a guard after a cluster has taken it over.
-const RETIRED: &str = "in-cluster";
 /// File of the consensus, on this machine or on several.
 pub(crate) enum ConsensusDisk {
     Local(FileDisk),
@@ -159,7 +159,7 @@ fn open_signer(
         }
         (guard, found)
     } else {
-        let retired = path.with_extension(RETIRED);
+        let retired = path.with_extension(RETIRED_FILE_EXTENSION);
         if retired.exists() {
             return Err(ConsensusDataError::SignsInCluster(retired));
         }
@@ -184,7 +184,7 @@ fn open_signer(
 /// Marks that a key signs in a cluster, so that nobody uses the guard of this machine, which is out of date from
 /// now on. Returns its new path.
 pub(crate) fn retire_guard(path: &Path) -> Result<PathBuf, ConsensusDataError> {
-    let retired = path.with_extension(RETIRED);
+    let retired = path.with_extension(RETIRED_FILE_EXTENSION);
     let dir = path.parent().unwrap_or(path);
     let retire = || {
         if path.exists() {

@@ -3,7 +3,7 @@
 //! Invariants:
 //! - commands of the driver are executed in order;
 //! - the thread never waits for the ledger, the disk of the store or a peer: their
-//!   results arrive as events.
+//!   results arrive as events. It does wait for a [remote signer](super::signer).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

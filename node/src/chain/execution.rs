@@ -280,6 +280,12 @@ impl Execution {
         } = finalized.map_err(Halt::Finalize)?;
         log_rules(Some(&rules_before), &rules, self.proposer);
         update_metrics(&self.metrics, &batch, &rules.validators.last);
+        let own = self
+            .proposer
+            .and_then(|address| rules.validators.last.find(&address));
+        let vote = own.zip(batch.certificate.signers());
+        let is_missed = vote.is_some_and(|(own, signers)| !signers.contains(own));
+        self.metrics.consensus.observe_own_vote(is_missed);
         let height = batch.block.header.height;
         // Update the mempool before the next block is built from it.
         self.pool

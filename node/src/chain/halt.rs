@@ -2,7 +2,7 @@
 
 use pyralog_abci::{AppError, LedgerAppError};
 use pyralog_chain::CheckError;
-use pyralog_driver::{BuildError, FinalizeError};
+use pyralog_driver::{BuildError, FinalizeError, SignError};
 use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_store::{CommitError, PruneError, ReadError, StoreStopped};
 
@@ -76,6 +76,11 @@ impl Halt {
         match self {
             // The service manager restarts the node, which then stands by.
             Self::Driver(halt) if halt.is_taken_over() => Exit::Runtime,
+            // The service manager must not restart the node.
+            Self::Upgrade { .. }
+            | Self::Driver(pyralog_driver::Halt::Signer(
+                SignError::UnknownVote { .. } | SignError::GuardChanged,
+            )) => Exit::Config,
             Self::App(AppError::Client(_)) | Self::Panic { .. } => Exit::Runtime,
             Self::Stopped(_)
             | Self::Prune(_)
@@ -94,7 +99,6 @@ impl Halt {
             | Self::Finalize(_)
             | Self::App(_)
             | Self::CometBft(_) => Exit::Invariant,
-            Self::Upgrade { .. } => Exit::Config,
         }
     }
 }

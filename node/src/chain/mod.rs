@@ -60,6 +60,7 @@ mod halt;
 mod membership;
 mod miner;
 mod proposal_delay;
+mod signer;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -70,7 +71,9 @@ use std::time::Duration;
 use pyralog_abci::ExternalApp;
 use pyralog_consensus::Engine;
 use pyralog_disk::Disk;
-use pyralog_driver::{ConsensusLogs, Driver, EngineSwitch, Executor, Now, Settings, Signer};
+use pyralog_driver::{
+    ConsensusLogs, Driver, EngineSwitch, Executor, Now, Settings, SignError, Signer,
+};
 use pyralog_p2p::Network;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -89,6 +92,7 @@ pub(crate) use feed::{ChainHead, Feed};
 pub use halt::Halt;
 pub(crate) use miner::{Miner, MinerSettings};
 pub(crate) use proposal_delay::proposal_delay;
+pub(crate) use signer::{GuardedKey, NodeSigner, ValidatorKey};
 
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
@@ -237,7 +241,14 @@ where
             stop: self.stop,
         };
         threads.extend([
-            spawn("driver", move |runtime| runtime.block_on(host.run(inputs))),
+            spawn("driver", move |runtime| {
+                match runtime.block_on(host.run(inputs)) {
+                    Err(Halt::Driver(pyralog_driver::Halt::Signer(SignError::Interrupted))) => {
+                        Ok(())
+                    }
+                    ended => ended,
+                }
+            }),
             spawn("execution", move |runtime| {
                 runtime.block_on(execution.run(work))
             }),

@@ -17,6 +17,7 @@ use super::app_query::AppQueries;
 use super::query::QueryService;
 use super::subscriptions::SubscriptionBudget;
 use crate::chain::{ChainHead, Feed, Miner};
+use crate::health::Health;
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
 
@@ -30,6 +31,7 @@ pub(crate) struct RpcContext {
     pub(crate) feed: Arc<Feed>,
     pub(crate) pool: PoolHandle,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) health: Arc<Health>,
     pub(crate) settings: RpcSettings,
     /// Set while the free disk space is below its reserve.
     pub(crate) is_disk_low: Arc<AtomicBool>,

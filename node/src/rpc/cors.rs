@@ -3,11 +3,12 @@
 //! A page may send requests only if its origin is in `rpc.cors_origins`. This also
 //! applies to `WebSocket`s, for which browsers send no preflight request.
 
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hyper::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, VARY,
+    ACCESS_CONTROL_MAX_AGE, CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, VARY,
 };
 use hyper::{Method, StatusCode};
 use jsonrpsee::server::{HttpBody, HttpResponse};
@@ -72,12 +73,23 @@ impl CorsPolicy {
         CorsDecision::Respond(response)
     }
 
+    /// Reports whether a request names a host under which the console may run.
+    pub(super) fn allows_host(&self, headers: &HeaderMap) -> bool {
+        headers.get(HOST).is_none_or(|host| {
+            let host = host.to_str().unwrap_or_default();
+            let origins = [format!("http://{host}"), format!("https://{host}")];
+            origins
+                .iter()
+                .any(|origin| cannot_be_rebound(origin) || self.allowed.contains(origin))
+        })
+    }
+
     fn allows(&self, origin: &str) -> bool {
         let named = |allowed: &String| allowed == "*" || allowed == origin;
         self.allowed.iter().any(named) || (self.allows_local && is_local(origin))
     }
 
-    fn forbidden_response(&self, origin: &str) -> HttpResponse {
+    pub(super) fn forbidden_response(&self, origin: &str) -> HttpResponse {
         let origin = excerpt(origin);
         let hint = format!(
             "web origin {origin} is not allowed; the operator of this node can allow it with \
@@ -101,15 +113,30 @@ pub(super) fn add_cors_headers(origin: HeaderValue, headers: &mut HeaderMap) {
     headers.insert(VARY, HeaderValue::from_static("origin"));
 }
 
-fn is_local(origin: &str) -> bool {
-    let Some((_, rest)) = origin.split_once("://") else {
+/// Reports whether a page of this server has sent a request.
+pub(super) fn is_same_origin(headers: &HeaderMap) -> bool {
+    let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let Some((origin, authority)) = text(ORIGIN).zip(text(HOST)) else {
         return false;
     };
-    let host = match rest.strip_prefix('[') {
+    origin.strip_prefix("http://") == Some(authority) && cannot_be_rebound(origin)
+}
+
+/// Reports whether an origin has no DNS name. By DNS rebinding, any web site can make its name point to this server.
+fn cannot_be_rebound(origin: &str) -> bool {
+    host_of(origin).is_some_and(|host| host == "localhost" || host.parse::<IpAddr>().is_ok())
+}
+
+fn is_local(origin: &str) -> bool {
+    matches!(host_of(origin), Some("localhost" | "127.0.0.1" | "::1"))
+}
+
+fn host_of(origin: &str) -> Option<&str> {
+    let (_, rest) = origin.split_once("://")?;
+    match rest.strip_prefix('[') {
         Some(rest) => rest.split(']').next(),
         None => rest.split(':').next(),
-    };
-    matches!(host, Some("localhost" | "127.0.0.1" | "::1"))
+    }
 }
 
 #[cfg(test)]
@@ -169,6 +196,26 @@ mod tests {
         ] {
             assert_eq!(
                 decide(&origins, &Method::POST, origin).0,
+                expected,
+                "{origin}"
+            );
+        }
+    }
+
+    #[test]
+    fn same_origin_needs_an_ip_address_or_localhost() {
+        for (origin, host, expected) in [
+            ("http://127.0.0.1:1317", "127.0.0.1:1317", true),
+            ("http://[::1]:1317", "[::1]:1317", true),
+            ("http://localhost:8000", "localhost:8000", true),
+            ("http://127.0.0.1:8000", "127.0.0.1:1317", false),
+            ("http://rebound.example:1317", "rebound.example:1317", false),
+            ("null", "127.0.0.1:1317", false),
+        ] {
+            let headers = [(ORIGIN, origin), (HOST, host)];
+            let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value)));
+            assert_eq!(
+                is_same_origin(&HeaderMap::from_iter(headers)),
                 expected,
                 "{origin}"
             );

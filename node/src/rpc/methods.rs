@@ -8,7 +8,7 @@ use jsonrpsee::types::ErrorObjectOwned;
 use jsonrpsee::{Extensions, PendingSubscriptionSink};
 use pyralog_api::{
     AbciQueryResult, AccountView, BlockView, ConfirmationsView, Cursor, EntriesView, EventFilter,
-    GenesisView, Hex, MiningJobView, NodeStatus, PeersView, PyralogServer, QueryFormat,
+    GenesisView, HealthView, Hex, MiningJobView, NodeStatus, PeersView, PyralogServer, QueryFormat,
     QueryResult, ReceiptView, RpcError, ShieldedActionsView, SimulationResult, StateView,
     StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
     WaitFor, WorkChallenge,
@@ -116,6 +116,10 @@ impl PyralogServer for RpcHandler {
 
     async fn node_status(&self) -> RpcResult<NodeStatus> {
         Ok(reads::node_status(&self.0).await)
+    }
+
+    async fn health(&self) -> RpcResult<HealthView> {
+        Ok(self.0.health.view())
     }
 
     async fn block(&self, height: Option<Height>) -> RpcResult<BlockView> {
@@ -239,8 +243,10 @@ impl PyralogServer for RpcHandler {
         sql: String,
         parameters: Option<Vec<Box<RawValue>>>,
         format: Option<QueryFormat>,
+        database: Option<String>,
     ) -> RpcResult<QueryResult> {
         let query = Query {
+            database,
             sql,
             parameters: parameters.unwrap_or_default(),
             format: format.unwrap_or_default(),

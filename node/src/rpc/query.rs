@@ -67,6 +67,8 @@ impl QueryService {
 
 /// Parameters of the method.
 pub(super) struct Query {
+    /// Name of a shared database; `None` for the local one.
+    pub(super) database: Option<String>,
     pub(super) sql: String,
     pub(super) parameters: Vec<Box<RawValue>>,
     pub(super) format: QueryFormat,
@@ -135,7 +137,7 @@ async fn execute(
     bytes_max: usize,
 ) -> Result<QueryResult, SqlError> {
     let mut session = database
-        .connect_superuser(APPLICATION, interrupt.clone())
+        .connect_superuser_to(query.database.as_deref(), APPLICATION, interrupt.clone())
         .await?;
     let parameters: Vec<_> = query.parameters.iter().map(|it| parameter(it)).collect();
     let statement = SingleStatement {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::{Bytes, Incoming};
+use hyper::header::HOST;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -40,7 +41,7 @@ pub(super) use self::flow_control::{FlowControl, InFlight};
 use self::stream::{Stream, WRITE_INTERVAL, WriteLimits};
 use super::addresses::AddressBudgets;
 use super::context::RpcContext;
-use super::cors::{CorsDecision, CorsPolicy, add_cors_headers};
+use super::cors::{CorsDecision, CorsPolicy, add_cors_headers, is_same_origin};
 use super::gateway::{self, Translation};
 use super::graphql;
 use super::methods::RpcHandler;
@@ -50,6 +51,7 @@ use super::rate_limit::RateLimiter;
 use super::unsent::{MemoryShare, UnsentBudget};
 use super::wait::WAIT_MAX;
 use crate::chain::Clock;
+use crate::web_console::{WebAssets, WebConsole};
 
 /// Timeout for the header of the first or next request; also limits idle keep-alive
 /// connections.
@@ -118,6 +120,8 @@ struct Connection {
     permit: Arc<ConnectionPermit>,
     flow: Arc<FlowControl>,
     meter: Option<Arc<Meter>>,
+    /// Set on the port of the console.
+    console: Option<WebAssets>,
 }
 
 /// State shared by all connections.
@@ -136,9 +140,10 @@ struct ServerState {
     stop: StopHandle,
 }
 
-/// Serves a listener until the server is stopped.
+/// Serves the listeners until the server is stopped. They share all limits.
 pub(crate) fn serve(
     listener: TcpListener,
+    console: Option<WebConsole>,
     context: Arc<RpcContext>,
     puzzles: Option<Arc<PuzzleGate>>,
     clock: Clock,
@@ -174,7 +179,7 @@ pub(crate) fn serve(
         stop,
         context,
     };
-    let accepting = tokio::spawn(accept(listener, Arc::new(shared)));
+    let accepting = tokio::spawn(accept(listener, console, Arc::new(shared)));
     Server { handle, accepting }
 }
 
@@ -215,7 +220,11 @@ fn config(context: &RpcContext) -> ServerConfig {
         .build()
 }
 
-async fn accept(listener: TcpListener, shared: Arc<ServerState>) {
+async fn accept(listener: TcpListener, console: Option<WebConsole>, shared: Arc<ServerState>) {
+    let accept_console = async || match &console {
+        Some(console) => (console.listener.accept().await, Some(console.files.clone())),
+        None => std::future::pending().await,
+    };
     loop {
         // Connections beyond the limit wait in the backlog of the system, which rejects
         // further ones.
@@ -224,18 +233,21 @@ async fn accept(listener: TcpListener, shared: Arc<ServerState>) {
             () = shared.stop.clone().shutdown() => return,
             accepted = async {
                 let permit = room.await;
-                (permit, listener.accept().await)
+                tokio::select! {
+                    accepted = listener.accept() => (permit, accepted, None),
+                    (accepted, files) = accept_console() => (permit, accepted, files),
+                }
             } => accepted,
         };
         match accepted {
-            (Ok(permit), Ok((stream, address))) => {
-                start_connection(stream, address, permit, &shared);
+            (Ok(permit), Ok((stream, address)), files) => {
+                start_connection(stream, address, permit, files, &shared);
             }
-            (_, Err(error)) => {
+            (_, Err(error), _) => {
                 tracing::warn!(%error, "cannot accept an RPC connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
-            (Err(_), _) => return,
+            (Err(_), ..) => return,
         }
     }
 }
@@ -245,6 +257,7 @@ fn start_connection(
     stream: TcpStream,
     address: SocketAddr,
     permit: OwnedSemaphorePermit,
+    console: Option<WebAssets>,
     shared: &Arc<ServerState>,
 ) {
     let metrics = &shared.context.metrics.rpc;
@@ -267,6 +280,7 @@ fn start_connection(
         stream,
         address,
         connection_permit,
+        console,
         Arc::clone(shared),
     ));
 }
@@ -292,6 +306,7 @@ async fn serve_connection(
     stream: TcpStream,
     address: SocketAddr,
     permit: ConnectionPermit,
+    console: Option<WebAssets>,
     shared: Arc<ServerState>,
 ) {
     let caller = Caller {
@@ -318,6 +333,7 @@ async fn serve_connection(
         permit,
         flow,
         meter,
+        console,
     };
     let answering = Arc::clone(&shared);
     let service = service_fn(move |request| {
@@ -368,6 +384,23 @@ async fn handle_request(
     connection: Connection,
     shared: Arc<ServerState>,
 ) -> Result<HttpResponse, Infallible> {
+    if let Some(console) = &connection.console {
+        if !shared.origins.allows_host(request.headers()) {
+            let host = request
+                .headers()
+                .get(HOST)
+                .and_then(|host| host.to_str().ok());
+            return Ok(shared
+                .origins
+                .forbidden_response(&format!("http://{}", host.unwrap_or("?"))));
+        }
+        if let Some(file) = console.respond(request.method(), request.uri().path()) {
+            return Ok(file);
+        }
+        if is_same_origin(request.headers()) {
+            return Ok(respond(request, connection, &shared).await);
+        }
+    }
     let origin = match shared.origins.decide(request.method(), request.headers()) {
         CorsDecision::Respond(response) => return Ok(response),
         CorsDecision::Serve(origin) => origin,
@@ -389,6 +422,7 @@ async fn respond(
         permit,
         flow,
         meter,
+        console: _,
     } = connection;
     let is_admin = shared.context.admin_token.authorizes(request.headers());
     let extensions = request.extensions_mut();

@@ -25,6 +25,7 @@ use super::server::rpc_module;
 use super::subscriptions::SubscriptionBudget;
 use crate::chain::Feed;
 use crate::development;
+use crate::health::Health;
 use crate::node::load_chain_head;
 use crate::pool::{self, MempoolUpdate};
 use crate::threads::JoinOnDrop;
@@ -57,13 +58,24 @@ fn test_context() -> TestContext {
     let pool = pool::start(Limits::default(), &head, &store, &metrics).unwrap();
     let (_, stop) = watch::channel(false);
     let settings = Layers::new().load().unwrap().into_settings().rpc;
+    let feed = Arc::new(Feed::new(head));
+    let health = Health {
+        store: Arc::clone(&store),
+        feed: Arc::clone(&feed),
+        metrics: Arc::clone(&metrics),
+        syncing: Arc::default(),
+        started: genesis.time(),
+        is_disk_low: Arc::default(),
+        has_remote_signer: false,
+    };
     let context = RpcContext {
+        health: Arc::new(health),
         miner: None,
         genesis,
         genesis_document: document,
         validator: None,
         store,
-        feed: Arc::new(Feed::new(head)),
+        feed,
         pool: pool.handle,
         metrics,
         is_disk_low: Arc::default(),
@@ -134,6 +146,7 @@ async fn query_requires_the_admin_token_and_a_database() {
     let context = test_context();
     let reason = async |is_admin| {
         let query = Query {
+            database: None,
             sql: "SELECT 1".to_owned(),
             parameters: Vec::new(),
             format: QueryFormat::Json,

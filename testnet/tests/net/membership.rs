@@ -352,7 +352,8 @@ async fn double_sign(document: &str, nodes: &[Node]) {
     ));
     let mut next = node.height().await;
     // A second machine with the same key, and without its signing guard.
-    let twin = Node::start(document, Some(2), nodes, &[]).await;
+    let unchecked = ["consensus.double_sign_check_height=0"];
+    let twin = Node::start(document, Some(2), nodes, &unchecked).await;
     let client = node.process.client();
     let offence = eventually("a block has the evidence", async || {
         loop {

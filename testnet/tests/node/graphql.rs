@@ -104,7 +104,10 @@ async fn queries_read_chain_and_database() {
         "CREATE TABLE t (id bigint PRIMARY KEY, n int, s text)",
         "INSERT INTO t VALUES (9007199254740993, 1, 'a'), (2, 2, NULL), (3, 3, 'c')",
     ] {
-        admin.execute_sql(sql.to_owned(), None, None).await.unwrap();
+        admin
+            .execute_sql(sql.to_owned(), None, None, None)
+            .await
+            .unwrap();
     }
     let text = r#"{ tables { name columns { type } rows(where: [{column: "n", operator: LT, value: "3"}], orderBy: [{column: "n", descending: true}]) } }"#;
     assert_eq!(reason(&node, text).await, "admin_token_required");

@@ -20,7 +20,7 @@ use crate::wire::{call, get, parse_error};
 
 const PASSWORD: &str = "tr0ub4dor and three";
 
-fn validator_key() -> SecretKey {
+pub(crate) fn validator_key() -> SecretKey {
     key(9)
 }
 
@@ -29,7 +29,7 @@ fn key(number: u8) -> SecretKey {
 }
 
 /// Returns the genesis entry of a validator.
-fn validator(chain_id: &str, name: &str, number: u8) -> String {
+pub(crate) fn validator(chain_id: &str, name: &str, number: u8) -> String {
     let key = key(number);
     let public_key = key.public_key();
     let possession = key.sign(&SignBytes::proof_of_possession(chain_id, &public_key));
@@ -51,7 +51,7 @@ pub(crate) fn document(chain_id: &str, time: TimestampMs, consensus: ConsensusKi
     text
 }
 
-fn now() -> TimestampMs {
+pub(crate) fn now() -> TimestampMs {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     TimestampMs::new(u64::try_from(since.as_millis()).unwrap())
 }

@@ -13,7 +13,7 @@ use tokio_postgres::NoTls;
 use crate::wire::get;
 
 /// Returns a client with the admin token.
-fn admin(node: &NodeProcess) -> HttpClient {
+pub(crate) fn admin(node: &NodeProcess) -> HttpClient {
     let client = HttpClientBuilder::default().set_headers(node.admin_headers());
     client.build(format!("http://{}", node.endpoint())).unwrap()
 }
@@ -24,7 +24,7 @@ fn parameters(values: &[Value]) -> Vec<Box<RawValue>> {
 }
 
 async fn run(client: &HttpClient, sql: &str) -> QueryResult {
-    let result = client.execute_sql(sql.to_owned(), None, None).await;
+    let result = client.execute_sql(sql.to_owned(), None, None, None).await;
     result.unwrap_or_else(|error| panic!("{sql}: {error}"))
 }
 
@@ -34,7 +34,7 @@ fn rows(result: &QueryResult) -> &str {
 }
 
 async fn failure(client: &HttpClient, sql: &str) -> RpcError {
-    let result = client.execute_sql(sql.to_owned(), None, None).await;
+    let result = client.execute_sql(sql.to_owned(), None, None, None).await;
     RpcError::from_client_error(&result.unwrap_err()).unwrap()
 }
 
@@ -61,7 +61,7 @@ async fn statements_run_over_http() {
     let mut values = parameters(&[json!({"a": [1, null]}), json!("2026-01-02")]);
     values.insert(0, number);
     let inserted = client
-        .execute_sql(insert.to_owned(), Some(values), None)
+        .execute_sql(insert.to_owned(), Some(values), None, None)
         .await;
     assert_eq!(inserted.unwrap().row_count, Some(2));
 
@@ -79,7 +79,7 @@ async fn statements_run_over_http() {
         ["bigint", "jsonb", "date", "numeric", "double precision"]
     );
 
-    let arrow = client.execute_sql("TABLE t".to_owned(), None, Some(QueryFormat::Arrow));
+    let arrow = client.execute_sql("TABLE t".to_owned(), None, Some(QueryFormat::Arrow), None);
     let arrow = arrow.await.unwrap();
     assert!(arrow.rows.is_none());
     // Each message of a stream begins with four bytes of ones.
@@ -89,7 +89,7 @@ async fn statements_run_over_http() {
     for format in [QueryFormat::Json, QueryFormat::Arrow] {
         let long = "INSERT INTO t SELECT generate_series(10, 100000) RETURNING id, 'some text'";
         let result = client
-            .execute_sql(long.to_owned(), None, Some(format))
+            .execute_sql(long.to_owned(), None, Some(format), None)
             .await;
         let error = RpcError::from_client_error(&result.unwrap_err()).unwrap();
         assert_eq!(error.details["sqlstate"], "54000", "{error:?}");
@@ -154,9 +154,9 @@ async fn statement_ends_when_its_client_disconnects() {
     for is_socket in [false, true] {
         let query = async {
             if is_socket {
-                socket.execute_sql(wait.clone(), None, None).await
+                socket.execute_sql(wait.clone(), None, None, None).await
             } else {
-                http.execute_sql(wait.clone(), None, None).await
+                http.execute_sql(wait.clone(), None, None, None).await
             }
         };
         let started = eventually("the statement runs", async || {
@@ -193,7 +193,7 @@ async fn slow_statements_are_logged_without_passwords_and_parameters() {
     let client = admin(&node);
     run(&client, "CREATE ROLE ann LOGIN PASSWORD 'hunter2'").await;
     let secret = Some(parameters(&[json!("parameter-value")]));
-    let select = client.execute_sql("SELECT $1 AS shown".to_owned(), secret, None);
+    let select = client.execute_sql("SELECT $1 AS shown".to_owned(), secret, None, None);
     select.await.unwrap();
     assert_eq!(
         rows(&run(&client, "SHOW log_min_duration_statement").await),

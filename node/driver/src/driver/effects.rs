@@ -109,7 +109,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.warn(Warning::SigningRefused(error));
                 Input::Refused(statement)
             }
-            Err(broken @ SignError::GuardWriteFailed(_)) => return Err(Halt::Signer(broken)),
+            Err(fatal) => return Err(Halt::Signer(fatal)),
         };
         self.inputs.push_back(input);
         Ok(())

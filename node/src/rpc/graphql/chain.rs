@@ -71,7 +71,10 @@ struct EntryPage {
     next: Option<Hex>,
 }
 
-struct Block(block::Header);
+struct Block {
+    header: block::Header,
+    transaction_count: usize,
+}
 
 struct Transaction {
     signed: transaction::Transaction,
@@ -114,7 +117,10 @@ fn from_json<T: DeserializeOwned>(value: Json<Value>) -> Result<T> {
 
 async fn read_block(scope: &Scope, height: Option<Height>) -> Result<Option<Block>> {
     let read = move |context: &_| {
-        Ok(optional(reads::block(context, height))?.map(|view| Block(view.block.header)))
+        Ok(optional(reads::block(context, height))?.map(|view| Block {
+            header: view.block.header,
+            transaction_count: view.block.transactions.len(),
+        }))
     };
     scope.read("pyralog_block", read).await
 }
@@ -317,25 +323,29 @@ impl ChainQuery {
 #[Object]
 impl Block {
     async fn id(&self) -> Hex {
-        Hex::of(self.0.id())
+        Hex::of(self.header.id())
     }
 
     async fn height(&self) -> BigInt {
-        BigInt::of(self.0.height)
+        BigInt::of(self.header.height)
     }
 
     /// Milliseconds since the Unix epoch.
     async fn time(&self) -> BigInt {
-        BigInt::of(self.0.time)
+        BigInt::of(self.header.time)
     }
 
     async fn proposer(&self) -> Address {
-        Address::of(self.0.proposer)
+        Address::of(self.header.proposer)
     }
 
     /// State root after the parent.
     async fn state_root(&self) -> Hex {
-        Hex::of(self.0.state_root)
+        Hex::of(self.header.state_root)
+    }
+
+    async fn transaction_count(&self) -> usize {
+        self.transaction_count
     }
 
     /// Transactions in the order of execution.
@@ -345,7 +355,7 @@ impl Block {
         #[graphql(default = 0)] offset: u32,
         #[graphql(default = 100, validator(maximum = 1000))] limit: u32,
     ) -> Result<Vec<Transaction>> {
-        read_transactions(Scope::of(context), self.0.height, offset, limit).await
+        read_transactions(Scope::of(context), self.header.height, offset, limit).await
     }
 }
 
@@ -465,7 +475,14 @@ impl Subscription {
     ) -> Result<impl Stream<Item = Result<Block>> + use<>> {
         let topic = Topic::Blocks(after.as_ref().map(BigInt::get).transpose()?);
         items(Scope::of(context), topic, |item| match item {
-            BlockItem::Block { header, .. } => Ok(Block(*header)),
+            BlockItem::Block {
+                header,
+                transactions,
+                ..
+            } => Ok(Block {
+                header: *header,
+                transaction_count: transactions as usize,
+            }),
             BlockItem::Lagged { from, to } => Err(lagged(from, to)),
             BlockItem::Ended { reason } => Err(ended(&reason)),
         })

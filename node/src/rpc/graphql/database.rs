@@ -77,6 +77,7 @@ async fn select(
         .map(to_raw_value)
         .collect::<Result<_, _>>()?;
     let query = Query {
+        database: None,
         sql,
         parameters,
         format: QueryFormat::Json,

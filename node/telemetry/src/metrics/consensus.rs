@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use pyralog_primitives::{ByteCount, DurationMs, Height, Round, VotingPower};
@@ -24,6 +25,9 @@ pub struct ConsensusMetrics {
     block_interval: Histogram,
     transactions: IntGauge,
     block_bytes: IntGauge,
+    missed_in_row: IntGauge,
+    signer_down: IntGauge,
+    sign_refusals: Counter,
 }
 
 impl ConsensusMetrics {
@@ -46,6 +50,20 @@ impl ConsensusMetrics {
             block_bytes: gauge(
                 "pyralog_consensus_block_size_bytes",
                 "Size of the last final block",
+            ),
+            missed_in_row: gauge(
+                "pyralog_consensus_validator_consecutive_missed_blocks",
+                "Number of consecutive blocks that this validator has missed",
+            ),
+            signer_down: gauge(
+                "pyralog_consensus_signer_down",
+                "1 while the validator waits for a remote signer that it cannot reach",
+            ),
+            sign_refusals: register_metric(
+                registry,
+                "pyralog_consensus_sign_refusals",
+                "Votes and proposals that the signing guard refused to sign",
+                Counter::default(),
             ),
             block_interval: register_metric(
                 registry,
@@ -85,6 +103,30 @@ impl ConsensusMetrics {
     /// Adds finalized transactions.
     pub fn add_transactions(&self, count: usize) {
         self.transactions.inc_by(count as u64);
+    }
+
+    /// Records whether the certificate of a final block lacks the vote of this validator.
+    pub fn observe_own_vote(&self, is_missed: bool) {
+        if is_missed {
+            self.missed_in_row.inc();
+        } else {
+            self.missed_in_row.set(0);
+        }
+    }
+
+    /// Records whether the remote signer is unreachable.
+    pub fn set_signer_down(&self, is_down: bool) {
+        self.signer_down.set(is_down.into());
+    }
+
+    /// Reports whether the remote signer is unreachable.
+    pub fn is_signer_down(&self) -> bool {
+        self.signer_down.get() > 0
+    }
+
+    /// Counts a refusal of the signing guard.
+    pub fn count_sign_refusal(&self) {
+        self.sign_refusals.inc();
     }
 
     /// Sets the size of the last final block.

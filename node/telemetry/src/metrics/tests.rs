@@ -15,6 +15,12 @@ const FAMILIES: &[(&str, &str)] = &[
     ("pyralog_consensus_block_interval_seconds", "histogram"),
     ("pyralog_consensus_total_txs", "gauge"),
     ("pyralog_consensus_block_size_bytes", "gauge"),
+    (
+        "pyralog_consensus_validator_consecutive_missed_blocks",
+        "gauge",
+    ),
+    ("pyralog_consensus_signer_down", "gauge"),
+    ("pyralog_consensus_sign_refusals", "counter"),
     ("pyralog_chain_execute_seconds", "histogram"),
     ("pyralog_chain_base_fee_units", "gauge"),
     ("pyralog_chain_burned_units", "gauge"),
@@ -207,6 +213,37 @@ fn value(families: &BTreeMap<String, MetricFamily>, series: &str) -> f64 {
     let mut found = samples.filter(|s| (&s.name, &s.labels) == (&wanted.name, &wanted.labels));
     let sample = found.next().unwrap_or_else(|| panic!("no {series}"));
     sample.value
+}
+
+#[test]
+fn dashboard_and_alerts_use_only_exported_series() {
+    let families = read(&sample_metrics().encode());
+    let samples = families.values().flat_map(|family| &family.samples);
+    let series: BTreeSet<&str> = samples.map(|sample| sample.name.as_str()).collect();
+    for file in [
+        include_str!("../../../../packaging/monitoring/alerts.yml"),
+        include_str!("../../../../packaging/monitoring/dashboard.json"),
+    ] {
+        let words = file.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let used: Vec<_> = words
+            .filter(|word| word.starts_with("pyralog_") || word.starts_with("process_"))
+            .collect();
+        let unknown: Vec<_> = used
+            .iter()
+            .filter(|name| !series.contains(**name))
+            .collect();
+        assert!(used.len() > 10 && unknown.is_empty(), "{unknown:?}");
+    }
+}
+
+#[test]
+fn missed_blocks_are_counted_until_the_next_own_vote() {
+    let metrics = Metrics::new("0");
+    for (is_missed, expected) in [(true, 1), (true, 2), (false, 0), (true, 1)] {
+        metrics.consensus.observe_own_vote(is_missed);
+        let line = format!("pyralog_consensus_validator_consecutive_missed_blocks {expected}\n");
+        assert!(metrics.encode().contains(&line));
+    }
 }
 
 #[test]

@@ -52,6 +52,11 @@ export abstract class Methods {
         return this.call("pyralog_status", [], t.NodeStatus);
     }
 
+    /** Returns the results of the health checks. */
+    health(): Promise<t.HealthView> {
+        return this.call("pyralog_health", [], t.HealthView);
+    }
+
     /** Returns a block and its quorum certificate; the last block if no height is given. */
     block(height?: t.Height): Promise<t.BlockView> {
         return this.call("pyralog_block", [[t.Height, height]], t.BlockView);
@@ -148,8 +153,8 @@ export abstract class Methods {
     }
 
     /** Runs one SQL statement in the database of the node and commits it. Needs the admin token. */
-    executeSql(sql: string, parameters?: any[], format?: t.QueryFormat): Promise<t.QueryResult> {
-        return this.call("pyralog_executeSql", [[c.string, sql], [c.list(c.json), parameters], [t.QueryFormat, format]], t.QueryResult);
+    executeSql(sql: string, parameters?: any[], format?: t.QueryFormat, database?: string): Promise<t.QueryResult> {
+        return this.call("pyralog_executeSql", [[c.string, sql], [c.list(c.json), parameters], [t.QueryFormat, format], [c.string, database]], t.QueryResult);
     }
 
     /** Returns the genesis document and its hash. */

@@ -1851,6 +1851,29 @@ export const ChainState: c.Codec<ChainState> = c.struct({
     "burned": Amount,
 });
 
+/** Outcome of a health check. */
+export type CheckStatus = "ok" | "warning" | "failed";
+export const CheckStatus: c.Codec<CheckStatus> = c.variants({
+    "ok": null,
+    "warning": null,
+    "failed": null,
+});
+
+/** Result of a health check. */
+export type CheckView = {
+    /** Name of the check. */
+    name: string,
+    /** `ok`, `warning` or `failed`. */
+    status: CheckStatus,
+    /** Cause of a warning or failure. */
+    detail: string | null,
+};
+export const CheckView: c.Codec<CheckView> = c.struct({
+    "name": c.string,
+    "status": CheckStatus,
+    "detail": c.option(c.string),
+});
+
 /** Data of an executed shielded action that wallets scan. */
 export type CompactAction = {
     /** Height of the block. */
@@ -2039,6 +2062,18 @@ export const GenesisView: c.Codec<GenesisView> = c.struct({
 
 export type HashCount = bigint;
 export const HashCount: c.Codec<HashCount> = c.decimal(128);
+
+/** Results of the health checks of a node. */
+export type HealthView = {
+    /** The checks of `/healthz`. */
+    checks: CheckView[],
+    /** Current time by the clock of the node. */
+    time: TimestampMs,
+};
+export const HealthView: c.Codec<HealthView> = c.struct({
+    "checks": c.list(CheckView),
+    "time": TimestampMs,
+});
 
 /** Length of a list, and the roots of the perfect trees that it consists of (the peaks), largest first. */
 export type Peaks = {

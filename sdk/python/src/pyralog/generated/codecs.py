@@ -746,6 +746,18 @@ ChainState: c.Codec[t.ChainState] = c.struct({
     "burned": Amount,
 })
 
+CheckStatus: c.Codec[t.CheckStatus] = c.variants({
+    "ok": None,
+    "warning": None,
+    "failed": None,
+})
+
+CheckView: c.Codec[t.CheckView] = c.struct({
+    "name": c.string,
+    "status": CheckStatus,
+    "detail": c.option(c.string),
+})
+
 CompactAction: c.Codec[t.CompactAction] = c.struct({
     "height": Height,
     "nullifiers": c.array(FieldElement, 2),
@@ -822,6 +834,11 @@ GenesisView: c.Codec[t.GenesisView] = c.struct({
 })
 
 HashCount: c.Codec[t.HashCount] = c.decimal(128)
+
+HealthView: c.Codec[t.HealthView] = c.struct({
+    "checks": c.sequence(CheckView),
+    "time": TimestampMs,
+})
 
 Peaks: c.Codec[t.Peaks] = rules.peaks(c.struct({
     "count": LeafCount,

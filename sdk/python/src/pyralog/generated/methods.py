@@ -49,6 +49,10 @@ class Methods(ABC):
         """Returns the status of the node."""
         return self.call("pyralog_status", [], codecs.NodeStatus)
 
+    def health(self) -> t.HealthView:
+        """Returns the results of the health checks."""
+        return self.call("pyralog_health", [], codecs.HealthView)
+
     def block(self, height: t.Height | None = None) -> t.BlockView:
         """Returns a block and its quorum certificate; the last block if no height is given."""
         return self.call("pyralog_block", [(codecs.Height, height)], codecs.BlockView)
@@ -125,9 +129,9 @@ class Methods(ABC):
         """Adds a peer to dial. Needs the admin token."""
         return self.call("pyralog_addPeer", [(c.string, address)], c.json)
 
-    def execute_sql(self, sql: str, parameters: list[Any] | None = None, format: t.QueryFormat | None = None) -> t.QueryResult:
+    def execute_sql(self, sql: str, parameters: list[Any] | None = None, format: t.QueryFormat | None = None, database: str | None = None) -> t.QueryResult:
         """Runs one SQL statement in the database of the node and commits it. Needs the admin token."""
-        return self.call("pyralog_executeSql", [(c.string, sql), (c.sequence(c.json), parameters), (codecs.QueryFormat, format)], codecs.QueryResult)
+        return self.call("pyralog_executeSql", [(c.string, sql), (c.sequence(c.json), parameters), (codecs.QueryFormat, format), (c.string, database)], codecs.QueryResult)
 
     def genesis(self) -> t.GenesisView:
         """Returns the genesis document and its hash."""

@@ -1733,6 +1733,23 @@ class ChainState(TypedDict):
     burned: Amount
 
 
+CheckStatus: TypeAlias = (
+    Literal["ok"]
+    | Literal["warning"]
+    | Literal["failed"]
+)
+"""Outcome of a health check."""
+
+
+@final
+class CheckView(TypedDict):
+    """Result of a health check."""
+
+    name: str
+    status: CheckStatus
+    detail: str | None
+
+
 @final
 class CompactAction(TypedDict):
     """Data of an executed shielded action that wallets scan."""
@@ -1872,6 +1889,14 @@ class GenesisView(TypedDict):
 
 
 HashCount: TypeAlias = int
+
+
+@final
+class HealthView(TypedDict):
+    """Results of the health checks of a node."""
+
+    checks: list[CheckView]
+    time: TimestampMs
 
 
 @final

@@ -468,7 +468,8 @@ impl TxGossip {
             let count = requested
                 .next_request_count
                 .min(requested.other_announcers.len());
-            requested.next_request_count *= 2;
+            requested.next_request_count =
+                ANNOUNCER_COUNT_MAX.min(2 * requested.next_request_count);
             for other in requested.other_announcers.drain(..count) {
                 repeated.entry(other).or_default().push(*id);
             }

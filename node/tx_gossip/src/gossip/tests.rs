@@ -234,6 +234,19 @@ fn false_announcement_costs_a_timeout() {
 }
 
 #[test]
+fn endless_announcements_without_a_response_do_not_overflow() {
+    let (mut gossip, mut now) = (gossip(1..3), start());
+    let transactions = pending(0..1);
+    for _ in 0..2 * usize::BITS {
+        for number in 1..3 {
+            gossip.on_message(peer(number), announce(&transactions), now);
+        }
+        now += REQUEST_TIMEOUT;
+        assert!(!due_messages(&mut gossip, now).is_empty());
+    }
+}
+
+#[test]
 fn batches_beyond_the_limit_are_dropped() {
     let (mut gossip, now) = (gossip(1..2), start());
     let mut submitted = 0;

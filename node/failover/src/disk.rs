@@ -7,6 +7,7 @@ use pyralog_disk::{Disk, DiskError, DiskOperation};
 use pyralog_primitives::ByteCount;
 use pyralog_raft::Group;
 use tokio::sync::watch;
+use tokio::task::unconstrained;
 
 use crate::files::{Change, Command, FileName, ReplicatedFiles, Reply};
 
@@ -90,7 +91,9 @@ impl ReplicatedDisk {
             file: self.file,
             changes: std::mem::take(&mut self.changes),
         };
-        block_on(self.session.propose(&command)).map_err(|cause| {
+        // The caller may be a Tokio task that has exhausted its budget. Its runtime, which this call blocks, would
+        // never wake a constrained future.
+        block_on(unconstrained(self.session.propose(&command))).map_err(|cause| {
             self.poisoned = Some(doing);
             DiskError::TakenOver {
                 file: self.name(),

@@ -4,11 +4,13 @@
 
 use std::net::TcpListener;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use pyralog_disk::{Disk, DiskError};
 use pyralog_failover::ValidatorMember;
 use pyralog_primitives::ByteCount;
 use pyralog_server::MemberDir;
+use tokio::task::coop::{consume_budget, has_budget_remaining};
 
 const MAX: ByteCount = ByteCount::new(1_000);
 
@@ -87,4 +89,28 @@ async fn next_leader_continues_the_files_and_the_last_one_cannot_write() {
     for member in members.into_iter().flatten() {
         member.stop().await;
     }
+}
+
+/// The driver runs in a Tokio task, and a flood of messages exhausts its cooperative budget.
+#[tokio::test(flavor = "multi_thread")]
+async fn write_completes_in_a_task_without_budget() {
+    let root = tempfile::tempdir().unwrap();
+    let member = ValidatorMember::start(&create(&root, 1)[0]).await.unwrap();
+    member.wait_until_leader().await;
+    let mut disks = member.take_over().await.unwrap();
+    let (sender, written) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
+        runtime.block_on(async {
+            while has_budget_remaining() {
+                consume_budget().await;
+            }
+            sender.send(disks.guard.replace(b"signed")).unwrap();
+        });
+    });
+    let written = tokio::time::timeout(Duration::from_mins(1), written).await;
+    assert_eq!(written.expect("the write hangs"), Ok(Ok(())));
+    member.stop().await;
 }

@@ -127,7 +127,7 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     let ended = runtime.block_on(async {
         let signals = Signals::new();
         let mut signals = signals.map_err(NodeError::io("listen for", "signals".as_ref()))?;
-        let failover = join_cluster(args).await?;
+        let failover = join_cluster(args, p2p_runtime.handle()).await?;
         let served = async {
             loop {
                 let is_standby = failover.as_ref().is_some_and(|member| !member.leads());
@@ -197,12 +197,17 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
     ended
 }
 
-/// Joins the cluster of a validator, if the arguments name one.
-async fn join_cluster(args: &Args) -> Result<Option<ValidatorMember>, NodeError> {
-    match &args.failover {
-        Some(dir) => Ok(Some(ValidatorMember::start(dir).await?)),
-        None => Ok(None),
-    }
+/// Joins the cluster of a validator, if the arguments name one. The member runs on the threads for peers: on those
+/// of RPC, large responses would delay its heartbeats, and cost it the leadership.
+async fn join_cluster(
+    args: &Args,
+    p2p_runtime: &runtime::Handle,
+) -> Result<Option<ValidatorMember>, NodeError> {
+    let Some(dir) = args.failover.clone() else {
+        return Ok(None);
+    };
+    let starting = p2p_runtime.spawn(async move { ValidatorMember::start(&dir).await });
+    Ok(Some(starting.await.expect("starting does not panic")?))
 }
 
 /// Returns the error of a start. In a cluster, it can be over after a restart.

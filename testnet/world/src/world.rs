@@ -327,6 +327,9 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         match agenda {
             ScheduledAction::StartFault(index) => match self.faults[index].kind.clone() {
                 Kind::Crash { who, tear } => self.crash_node(who, tear)?,
+                // A power failure may have taken the last record from its guard. Losing the log before the restart
+                // as well is outside the failure model (ADR 22).
+                Kind::Amnesia { who } if self.nodes[who].running.is_none() => {}
                 Kind::Amnesia { who } => {
                     // Otherwise it would lose both records of its last signature.
                     self.run_idle_work(who)?;

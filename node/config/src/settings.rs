@@ -255,7 +255,7 @@ settings! {
         /// its signing guard does not know. If it finds one, it exits instead of
         /// signing. 0 disables the search.
         double_sign_check_height: BlockCount = "32",
-            at_least(1, "the node searches no block; use 0 to disable the search")
+            at_least(2, "one certificate often lacks the vote; use 0 to disable the search")
                 .at_most(1_000, "the search delays a vote by many seconds")
                 .or_zero();
     }

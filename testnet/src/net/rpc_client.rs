@@ -16,9 +16,14 @@ const RESPONSE_BYTES_MAX: u32 = 64 * 1024 * 1024;
 
 /// Returns an RPC client for a node.
 pub(crate) fn client(node: &Node) -> Result<HttpClient, NetError> {
+    client_with_timeout(node, REQUEST_TIMEOUT)
+}
+
+/// Returns an RPC client for requests that take long.
+pub(crate) fn client_with_timeout(node: &Node, timeout: Duration) -> Result<HttpClient, NetError> {
     let url = node.url();
     let builder = HttpClientBuilder::default()
-        .request_timeout(REQUEST_TIMEOUT)
+        .request_timeout(timeout)
         .max_response_size(RESPONSE_BYTES_MAX);
     builder.build(&url).map_err(|source| NetError::Client {
         url,

@@ -86,7 +86,7 @@ async fn query_block(
     validators: &Validators,
 ) -> Result<Option<BlockSummary>, String> {
     let name = runner.name;
-    let error = match runner.client.block(Some(height)).await {
+    let error = match runner.block_client.block(Some(height)).await {
         Ok(view) => {
             let block = (height, view.block.header.id());
             let signed = validators.check(block, &view.certificate);

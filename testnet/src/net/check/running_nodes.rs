@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use crate::net::error::NetError;
 use crate::net::names::NodeName;
 use crate::net::record::Node;
-use crate::net::rpc_client::client;
+use crate::net::rpc_client::{client, client_with_timeout};
 
 /// Maximum number of concurrent requests per node. Too low: a long chain takes long to
 /// compare. Too high: the check puts load on the network.
@@ -20,6 +20,8 @@ const CONCURRENT_REQUESTS_MAX: usize = 8;
 pub(super) struct RunningNode {
     pub(super) name: NodeName,
     pub(super) client: HttpClient,
+    /// Client with a longer timeout: all nodes encode a full block as JSON at once, on the same cores.
+    pub(super) block_client: HttpClient,
 }
 
 impl RunningNode {
@@ -28,6 +30,7 @@ impl RunningNode {
         Ok(Self {
             name: node.name,
             client,
+            block_client: client_with_timeout(node, crate::WAIT_TIMEOUT)?,
         })
     }
 }

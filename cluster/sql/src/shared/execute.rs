@@ -268,7 +268,7 @@ fn run_commit(
     let role = acting_role(&catalog, context.sender)?;
     let mut transaction = Transaction::new(metadata, context, meter, cached, role)?;
     if needed > 1 && !has_definition {
-        // One owner of several has only the privileges of its account.
+        // With several owners, each has only the privileges of its account.
         transaction.grantee = member;
     }
     for step in &commit.steps {

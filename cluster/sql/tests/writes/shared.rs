@@ -524,7 +524,7 @@ fn schema_changes_need_more_than_half_of_the_owners() {
     assert_eq!(query(&database, "select count(note) from box"), "0");
     // The change of the catalogue has ended the vote of `WRITER`.
     assert_eq!(run(&mut database, OWNER, drop).unwrap(), voted);
-    // One of several owners has only the privileges of its account.
+    // With several owners, each has only the privileges of its account.
     let command = build(&database, OWNER, "delete from box");
     assert_rejected(&mut database, OWNER, &command, "42501");
 }

@@ -60,7 +60,7 @@ fn conflicting_finality_names_a_third_of_the_stake_and_nobody_honest() {
             .faults
             .push((start..20_000, Fault::Partition(0b00_0111)));
         if seed % 3 == 0 {
-            // One side sleeps while the other finalizes, so its next link surrounds those.
+            // The offline partition misses finalized epochs, so its next link is a surround vote.
             network
                 .faults
                 .push((start..start + 4_000, Fault::Down(0b00_0111)));

@@ -191,6 +191,10 @@ package: bootstrap ## build the release programs, and package them for Linux, De
 	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)" --required
 	@scripts/package.sh
 
+.PHONY: reproduce
+reproduce: bootstrap ## build the packages twice from nothing, and compare their checksums (hours)
+	@scripts/reproduce.sh
+
 .PHONY: fuzz
 fuzz: bootstrap ## fuzz every decoder for FUZZ_SECONDS each (60)
 	@fuzz/run.sh $(FUZZ_SECONDS)

@@ -1,30 +1,50 @@
 #!/usr/bin/env bash
 # Builds the release programs, and packages them in $CARGO_TARGET_DIR/package: a
-# tarball, a Debian package, and a Containerfile that installs the tarball.
+# tarball, a Debian package, a Containerfile that installs the tarball, a software
+# bill of materials and checksums.
 #
 # PYRALOG_PROGRAMS=DIR packages the programs of DIR and builds nothing.
 # PYRALOG_FAST=1 hardly compresses, for tests.
-# The same programs and SOURCE_DATE_EPOCH (by default the time of the commit) give
-# the same bytes.
+# The same commit and compilers give the same bytes, in any directory and at any time:
+# reproduce.sh checks that.
 set -euo pipefail
 umask 022
 
 output=${CARGO_TARGET_DIR:?set by the Makefile}/package
 readonly programs=(pyralog pyralog-node pyralog-signer pyralog-zk)
+readonly packages=(pyralog pyralog-node pyralog-signer pyralog-zk-cli)
 gzip_level=9 deb_compression=xz
 [[ -z ${PYRALOG_FAST:-} ]] || gzip_level=1 deb_compression=none
 # Every Debian system has these, except perhaps libstdc++6.
 readonly libraries='^(ld-linux.*|libc|libdl|libgcc_s|libm|libpthread|librt|libstdc\+\+)\.so'
 
-if [[ -z ${PYRALOG_PROGRAMS:-} ]]; then
-  printf '\n== Building the release programs (optimized: the first time takes minutes)\n'
-  cargo build --locked --release -p pyralog -p pyralog-node -p pyralog-signer -p pyralog-zk-cli
-  PYRALOG_PROGRAMS=$CARGO_TARGET_DIR/release
-fi
 if [[ -z ${SOURCE_DATE_EPOCH:-} ]]; then
   SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 fi
 export SOURCE_DATE_EPOCH
+
+# Builds in a directory of its own, because other flags would rebuild everything in the usual one. The flags keep
+# the paths of this machine out of the programs.
+build() (
+  local target=$CARGO_TARGET_DIR/dist registry rust_flags=() c_flags=()
+  cargo fetch --locked
+  for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do
+    rust_flags+=("--remap-path-prefix=$registry=/crates")
+    c_flags+=("-ffile-prefix-map=$registry=/crates")
+  done
+  # With the component rust-src, paths of the standard library point into the toolchain.
+  rust_flags+=("--remap-path-prefix=$(rustc --print sysroot)/lib/rustlib/src/rust=/rustc/$(rustc -vV | sed -n 's/^commit-hash: //p')")
+  export RUSTFLAGS="${rust_flags[*]} --remap-path-prefix=$target=/target"
+  export CFLAGS="${c_flags[*]} -ffile-prefix-map=$target=/target"
+  export CXXFLAGS=$CFLAGS ROCKSDB_LIB_DIR=$target/$(basename "${ROCKSDB_LIB_DIR:?set by the Makefile}")
+  scripts/rocksdb.sh "$ROCKSDB_LIB_DIR"
+  cargo build --locked --release --target-dir "$target" "${packages[@]/#/--package=}"
+)
+if [[ -z ${PYRALOG_PROGRAMS:-} ]]; then
+  printf '\n== Building the release programs (optimized: the first time takes over an hour of one core)\n'
+  build
+  PYRALOG_PROGRAMS=$CARGO_TARGET_DIR/dist/release
+fi
 
 version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 name=pyralog-$version-linux-$(uname -m)
@@ -92,5 +112,7 @@ if command -v dpkg-deb >/dev/null; then
 else
   echo "No Debian package: dpkg-deb is missing."
 fi
+scripts/sbom.py "$version" "${packages[@]}" >"$output/$name.cdx.json"
+(cd "$output" && LC_ALL=C && sha256sum Containerfile pyralog[-_]* >SHA256SUMS)
 printf '\n== Packaged in %s\n' "$output"
 ls -sh1 "$output"

@@ -36,6 +36,7 @@ flags=(
   -O2 -std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint
   -I"$rocksdb/rocksdb/include" -I"$rocksdb/rocksdb"
   -I"$(source_of lz4-sys)/liblz4/lib" -I"$(source_of zstd-sys)/zstd/lib"
+  -ffile-prefix-map="$(dirname "$rocksdb")=/crates" -ffile-prefix-map="$build=/rocksdb"
   -DLZ4=1 -DZSTD=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX
   -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
   -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
@@ -46,5 +47,5 @@ jobs=$((jobs < 1 ? 1 : jobs > $(nproc) ? $(nproc) : jobs))
 printf '%s\n' "$build"/*.cc | xargs -P "$jobs" -I{} "${CXX:-c++}" "${flags[@]}" -c {} -o {}.o
 
 mkdir -p "$folder"
-ar crs "$build/librocksdb.a" "$build"/*.o
+ar crsD "$build/librocksdb.a" "$build"/*.o
 mv "$build/librocksdb.a" "$folder/librocksdb.a"

@@ -5,9 +5,8 @@
 //! the steps. Each step records its progress, so an interrupted pruning resumes at the
 //! same height.
 //!
-//! Deleted rows take space until their files are compacted. Files that contain only
-//! deleted rows are removed immediately; when about half of the rows are deleted, the
-//! rest is compacted.
+//! Deleted rows take space until their files are compacted. That happens when about half
+//! of the rows are deleted. Deleting whole files would be cheaper, but ignores open views.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -45,14 +44,6 @@ const PRUNED_FAMILIES: [Family; 9] = [
     families::CHANGES,
     families::ROOTS,
 ];
-/// Pruned families that are sorted by height.
-const FAMILIES_BY_HEIGHT: [Family; 5] = [
-    families::BLOCKS,
-    families::CERTIFICATES,
-    families::RECEIPTS,
-    families::CHANGES,
-    families::ROOTS,
-];
 
 impl Store {
     /// Prunes all blocks below a height, and the state history before it.
@@ -62,7 +53,7 @@ impl Store {
     pub fn prune(&self, keep_from: Height) -> Result<(), PruneError> {
         self.raise_oldest(keep_from)?;
         while self.prune_step()? {}
-        self.reclaim_space()
+        self.database.reclaim_space(&PRUNED_FAMILIES)
     }
 
     fn raise_oldest(&self, keep_from: Height) -> Result<(), PruneError> {
@@ -112,29 +103,6 @@ impl Store {
             })?;
         writer.removed_rows += rows;
         Ok(true)
-    }
-
-    /// Reclaims the disk space of deleted rows, if there are many.
-    fn reclaim_space(&self) -> Result<(), PruneError> {
-        if !self
-            .database
-            .has_many_removed_rows::<PruneError>(&PRUNED_FAMILIES)?
-        {
-            return Ok(());
-        }
-        let stop = |error: rocksdb::Error| self.database.stop("pruning".to_owned(), &error);
-        // Files are removed without the write-ahead log, so the record that their rows
-        // are pruned must be on disk before.
-        self.database.engine.flush().map_err(stop)?;
-        let end = self.database.metadata().pruned_below.get().to_be_bytes();
-        let engine = &self.database.engine;
-        for family in FAMILIES_BY_HEIGHT {
-            let start: &[u8] = &[];
-            let family = engine.family(family);
-            let deleted = engine.db().delete_file_in_range_cf(family, start, &end);
-            deleted.map_err(stop)?;
-        }
-        self.database.reclaim_space(&PRUNED_FAMILIES)
     }
 }
 

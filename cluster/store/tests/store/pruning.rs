@@ -99,6 +99,26 @@ fn pruned_store_uses_at_most_twice_the_space_of_a_new_one() {
     open(&live).load_tree().unwrap();
 }
 
+/// Files end at the heights of earlier prunings, so here some end with the oldest retained block.
+#[test]
+fn pruning_keeps_the_oldest_block_of_the_store_and_of_older_views() {
+    const INTERVAL: u64 = 256;
+    let dir = tempfile::tempdir().unwrap();
+    let mut chain = Chain::new(23, TINY);
+    let store = new_store(dir.path(), &chain);
+    for height in 1..=10 * INTERVAL {
+        store.commit(&chain.next()).unwrap();
+        if height > 2 * INTERVAL && height % INTERVAL == 0 {
+            let view = store.view().unwrap();
+            store.prune(Height::new(height - 2 * INTERVAL)).unwrap();
+            assert!(store.block(store.oldest()).unwrap().is_some());
+            let oldest = view.oldest().max(Height::FIRST);
+            assert!(view.block(oldest).unwrap().is_some());
+        }
+    }
+    store.verify().unwrap();
+}
+
 fn import_copy(store: &Store, dir: &Path) {
     let mut snapshot = Vec::new();
     store.view().unwrap().export(&mut snapshot).unwrap();

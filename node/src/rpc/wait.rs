@@ -48,12 +48,13 @@ pub(super) async fn status(
         Status::Replaced { by } => TransactionStatus::Replaced { by },
         Status::Expired { valid_until } => TransactionStatus::Expired { valid_until },
         // Final, but not durable yet: reported as pending until then.
-        Status::Included { .. } => {
+        Status::Included { height } if height >= context.store.oldest() => {
             final_status(context, id)?.unwrap_or(TransactionStatus::Pending {
                 standing: PendingStatus::Ready,
             })
         }
-        Status::Unknown => TransactionStatus::Unknown {
+        // The mempool can remember a transaction whose block is pruned.
+        Status::Included { .. } | Status::Unknown => TransactionStatus::Unknown {
             oldest: context.store.oldest(),
         },
     })

@@ -1,9 +1,14 @@
-//! Pruning after a restart.
+//! Pruning of old blocks.
 
-use pyralog_primitives::Height;
+use pyralog_api::{Hex, PyralogClient, TransactionStatus};
+use pyralog_primitives::{Amount, Height, Nonce};
 use pyralog_testnet::{Account, NodeCommand, Sandbox, eventually, with_test_timeout};
 
 use crate::hostile::pay;
+
+/// Number of blocks between two prunings.
+const INTERVAL: u64 = 256;
+const KEPT: u64 = 16;
 
 #[tokio::test]
 async fn killed_node_prunes_overdue_blocks_at_its_next_start() {
@@ -11,9 +16,6 @@ async fn killed_node_prunes_overdue_blocks_at_its_next_start() {
 }
 
 async fn prune_at_start() {
-    /// Number of blocks between two prunings.
-    const INTERVAL: u64 = 256;
-    const KEPT: u64 = 16;
     let sandbox = Sandbox::new();
     // Without pruning, the store is the same as if the node had been killed before it
     // pruned.
@@ -34,4 +36,34 @@ async fn prune_at_start() {
     assert_eq!(status.oldest, Height::new(INTERVAL - KEPT), "{status:?}");
     assert!(status.height.get() < 2 * INTERVAL, "{status:?}");
     assert_eq!(node.stop().await.code, Some(0));
+}
+
+#[tokio::test]
+async fn transaction_of_a_pruned_block_is_unknown() {
+    with_test_timeout(async {
+        let sandbox = Sandbox::new();
+        let command = NodeCommand::development(&sandbox).set(&format!("store.keep_blocks={KEPT}"));
+        let node = command.start().await.unwrap();
+        let (client, from) = (node.client(), Account::development(1));
+        let transfer = from.sign_payment(
+            &node.status().await,
+            Nonce::new(0),
+            from.address(),
+            Amount::new(1),
+        );
+        let id = transfer.id();
+        client
+            .submit_transactions(vec![Hex(transfer)])
+            .await
+            .unwrap();
+        while node.status().await.oldest.get() == 0 {
+            pay(&node, &[Account::development(0)], 1).await;
+        }
+        let status = client.transaction_status(id).await.unwrap();
+        assert!(
+            matches!(status, TransactionStatus::Unknown { .. }),
+            "{status:?}"
+        );
+    })
+    .await;
 }

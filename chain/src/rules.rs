@@ -142,7 +142,7 @@ impl Rules {
     }
 
     /// Verifies the certificate of the block after which these rules apply.
-    pub(crate) fn check_certificate(
+    pub fn check_certificate(
         &self,
         certificate: &Certificate,
         time: TimestampMs,

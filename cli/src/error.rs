@@ -23,6 +23,7 @@ use crate::commands::monitor::MonitorError;
 use crate::commands::range::RangeError;
 use crate::commands::rollup::RollupError;
 use crate::commands::shielded::ShieldedError;
+use crate::commands::snapshot::SnapshotError;
 use crate::commands::storage::StorageError;
 use crate::commands::timelock::TimelockError;
 use crate::endpoint::{NodeUrlError, UrlSource};
@@ -316,6 +317,8 @@ pub(crate) enum CliError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     LightClient(#[from] LightClientError),
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotError),
     #[error("the ABCI application has returned the error code {code}: {message}")]
     AbciQuery { code: u32, message: String },
     #[error(transparent)]

@@ -9,6 +9,7 @@ use pyralog_mirror::MirrorError;
 use pyralog_session::AcceptClockError;
 
 use crate::commands::light_client::LightClientError;
+use crate::commands::snapshot::SnapshotError;
 use crate::endpoint::UrlSource;
 use crate::error::CliError;
 
@@ -83,6 +84,7 @@ impl CommandError for CliError {
             | Self::Access(_)
             | Self::Member(_)
             | Self::ReadDatabase(_)
+            | Self::Snapshot(SnapshotError::Disk(_))
             | Self::VerifyDatabase(_) => Exit::Io,
             Self::MemberDir(_)
             | Self::InvalidGentx { .. }
@@ -113,6 +115,7 @@ impl CommandError for CliError {
             | Self::Auction(_)
             | Self::Storage(_)
             | Self::LightClient(_)
+            | Self::Snapshot(_)
             | Self::AbciQuery { .. }
             | Self::Range(_)
             | Self::NoStatement(_)

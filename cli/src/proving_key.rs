@@ -71,17 +71,19 @@ impl<'a> ProvingKey<'a> {
     ) -> Result<CircuitKey, CliError> {
         let key = if let Some(path) = self.zkey {
             let (bytes, mut rng) = (files::read(path, KEY_FILE_BYTES_MAX)?, system_rng()?);
-            console.progress("importing the proving key");
-            import_zkey(&bytes, sample, &mut rng).map_err(|problem| ProvingError::Import {
+            let imported = console.with_timer("importing the proving key", || {
+                import_zkey(&bytes, sample, &mut rng)
+            });
+            imported.map_err(|problem| ProvingError::Import {
                 path: path.to_owned(),
                 problem,
-            })
+            })?
         } else {
-            console.progress("generating the development key");
-            Ok(unsafe_setup(self.circuit).expect("the circuit synthesizes"))
+            let key = console.with_timer("generating the development key", || {
+                unsafe_setup(self.circuit)
+            });
+            key.expect("the circuit synthesizes")
         };
-        console.clear_progress();
-        let key = key?;
         match (self.expected, key.hash().get()) {
             (Some(expected), found) if found != expected => {
                 Err(ProvingError::WrongKey { expected, found }.into())
@@ -97,9 +99,7 @@ impl<'a> ProvingKey<'a> {
         console: &Console,
     ) -> Result<Groth16Proof, CliError> {
         let (key, mut rng) = (self.load(circuit.clone(), console)?, system_rng()?);
-        console.progress("proving");
-        let proof = key.prove(circuit, &mut rng);
-        console.clear_progress();
+        let proof = console.with_timer("proving", || key.prove(circuit, &mut rng));
         Ok(Groth16Proof::new(proof.map_err(ProvingError::from)?))
     }
 }

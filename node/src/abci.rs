@@ -18,7 +18,7 @@ use pyralog_abci::{
     cometbft_genesis, cometbft_validator_key,
 };
 use pyralog_chain::Application;
-use pyralog_config::{ConsensusSettings, Settings};
+use pyralog_config::ConsensusSettings;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::StateKey;
@@ -126,7 +126,6 @@ pub(crate) async fn accept_cometbft(
     args: &AbciArgs,
     genesis: &Genesis,
     home: &Home,
-    settings: &Settings,
 ) -> Result<CometBft, NodeError> {
     let rpc = HttpClient::builder()
         .request_timeout(FORWARD_TIMEOUT)
@@ -145,7 +144,7 @@ pub(crate) async fn accept_cometbft(
     tokio::spawn(pyralog_abci::serve(listener, sender));
     tracing::info!(%address, "waiting for CometBFT");
     let store = home.store();
-    let mut restorer = Restorer::new(genesis, &store, settings.ledger.memory_max);
+    let mut restorer = Restorer::new(genesis, &store);
     let failed = || NodeError::io("restore a snapshot to", &store);
     let mut first = None;
     while !store.exists()

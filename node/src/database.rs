@@ -12,7 +12,6 @@ use pyralog_config::{DatabaseAuth, DatabaseSettings};
 use pyralog_session::{Database, PasswordError, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_store::Options;
-use pyralog_telemetry::metrics::Metrics;
 use pyralog_wire::{Authentication, Limits, Settings, Tls};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -78,7 +77,7 @@ impl SqlServer {
         home: &Home,
         settings: &DatabaseSettings,
         files: FileLimits,
-        (threads, metrics): (SqlThreads, Arc<Metrics>),
+        (threads, observer): (SqlThreads, DatabaseObserver),
     ) -> Result<Self, NodeError> {
         let SqlThreads {
             runtime,
@@ -97,7 +96,7 @@ impl SqlServer {
         let name = Name::new(NAME).expect("the name is short");
         let dir = home.database();
         let database = Database::open(&dir, name, Users::new(), options)?;
-        database.observe(Arc::new(DatabaseObserver(metrics)));
+        database.observe(Arc::new(observer));
         if let Some(min) = settings.log_min_duration_statement.0 {
             database.log_slow_statements(Duration::from_millis(min.get()));
         }

@@ -95,6 +95,9 @@ pub enum NodeError {
         /// Value of the setting.
         text: String,
     },
+    /// The URL of the trace collector is invalid.
+    #[error(transparent)]
+    Traces(#[from] pyralog_telemetry::traces::InvalidEndpoint),
     /// The system returned no random numbers.
     #[error("the system returned no random numbers for a key: {0}")]
     Randomness(getrandom::Error),
@@ -279,6 +282,7 @@ impl NodeError {
             | Self::P2pRequired { .. }
             | Self::Peer { .. }
             | Self::JournalOwner { .. }
+            | Self::Traces(_)
             | Self::NotAValidator { .. }
             | Self::FileLimitTooLow { .. }
             | Self::Mempool(_) => Exit::Config,

@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 
 use pyralog_config::home_directory;
 use pyralog_genesis::ChainId;
+use pyralog_replica::snapshot::SnapshotDir;
 use pyralog_signer::FileError;
 
 use crate::args::{Args, Command};
@@ -69,8 +70,12 @@ impl Home {
             .join(if self.is_abci { "abci-store" } else { "store" })
     }
 
-    pub(crate) fn snapshots(&self) -> PathBuf {
-        self.chain.join("abci-snapshots")
+    pub(crate) fn snapshots(&self) -> SnapshotDir {
+        SnapshotDir(self.chain.join(if self.is_abci {
+            "abci-snapshots"
+        } else {
+            "snapshots"
+        }))
     }
 
     pub(crate) fn database(&self) -> PathBuf {

@@ -39,6 +39,7 @@ mod sql_metrics;
 mod sync_status;
 mod threads;
 mod ticker;
+mod traces;
 mod tx_gossip;
 mod web_console;
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use pyralog_abci::snapshot::Snapshots;
 use pyralog_abci::{ExternalApp, LedgerApp};
 use pyralog_anchor::AnchorSettings;
 use pyralog_chain::Application;
@@ -32,7 +31,8 @@ use tokio::task::JoinSet;
 use crate::abci::{self, CometBft};
 use crate::chain::{
     AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
-    GuardedKey, Miner, NodeSigner, ValidatorKey, open_consensus_data, proposal_delay,
+    GuardedKey, Miner, NodeSigner, SnapshotWriter, ValidatorKey, open_consensus_data,
+    proposal_delay,
 };
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
@@ -47,8 +47,10 @@ use crate::peers;
 use crate::pool::{self, Pool, PoolHandle};
 use crate::rpc::{self, AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget};
 use crate::shared_chain::NodeChain;
+use crate::sql_metrics::DatabaseObserver;
 use crate::sync_status::SyncStatus;
 use crate::threads::{JoinOnDrop, NamedThread, spawn};
+use crate::traces::{self, TransactionTraces};
 use crate::tx_gossip;
 use crate::web_console::WebConsole;
 
@@ -100,9 +102,15 @@ impl Node {
         let app = abci::connect_app(&settings.consensus, &network.genesis, &replica).await?;
         let is_under_cometbft = matches!(consensus, ConsensusMode::CometBft(_));
         let metrics = Arc::new(Metrics::new(env!("CARGO_PKG_VERSION")));
+        let (tracer, exporter) = traces::start(&settings.traces, &network.genesis)?.unzip();
         let sql_server = match sql_threads {
             Some(threads) => {
-                let threads = (threads, Arc::clone(&metrics));
+                let observer = DatabaseObserver {
+                    metrics: Arc::clone(&metrics),
+                    tracer: tracer.clone(),
+                    is_text_exported: settings.traces.statement_text,
+                };
+                let threads = (threads, observer);
                 Some(SqlServer::open(home, &settings.database, files, threads).await?)
             }
             None => None,
@@ -130,6 +138,7 @@ impl Node {
                 .mining
                 .map(|settings| Arc::new(Miner::new(settings))),
             metrics,
+            traces: tracer.map(|tracer| Arc::new(TransactionTraces::new(tracer))),
             is_disk_low: Arc::default(),
             syncing: Arc::default(),
             clock: Clock::start(),
@@ -139,6 +148,11 @@ impl Node {
         let health = Arc::new(shared.health(has_remote_signer));
         health.check_disk_space();
         let mut tasks = JoinSet::new();
+        if let Some(exporter) = exporter {
+            let mut stop = shared.stop.clone();
+            // Also completes if the sender is dropped.
+            tasks.spawn(exporter.run(async move { drop(stop.wait_for(|stop| *stop).await) }));
+        }
         let (key, swarm) = match consensus {
             ConsensusMode::BuiltIn(signing) => {
                 let (key, disks) = *signing;
@@ -190,6 +204,8 @@ impl Node {
             queries: sql_server.as_ref().map(SqlServer::queries),
             app: abci::app_address(&settings.consensus)?.map(AppQueries::new),
             is_under_cometbft,
+            // Under `CometBFT`, snapshots are served through ABCI, not RPC.
+            snapshots: (!is_under_cometbft).then(|| home.snapshots()),
             ..shared.context(
                 network,
                 key.as_ref(),
@@ -310,6 +326,7 @@ struct SharedHandles {
     pool: PoolHandle,
     miner: Option<Arc<Miner>>,
     metrics: Arc<Metrics>,
+    traces: Option<Arc<TransactionTraces>>,
     is_disk_low: Arc<AtomicBool>,
     syncing: Arc<SyncStatus>,
     clock: Clock,
@@ -366,6 +383,8 @@ impl SharedHandles {
             syncing: Arc::clone(&self.syncing),
             clock: self.clock,
             keep_blocks: (keep.get() > 0).then_some(keep),
+            snapshots: SnapshotWriter::new(home.snapshots(), settings.store.snapshot_interval),
+            traces: self.traces.clone(),
             stop: self.stop.clone(),
         };
         Ok(parts.start_threads()?)
@@ -388,10 +407,10 @@ impl SharedHandles {
                 feed: Arc::clone(&self.feed),
                 metrics: Arc::clone(&self.metrics),
                 keep_blocks: Some(settings.store.keep_blocks).filter(|keep| keep.get() > 0),
+                snapshots: SnapshotWriter::new(home.snapshots(), cometbft.snapshot_interval),
+                traces: self.traces.clone(),
             },
-            snapshots: Snapshots(home.snapshots()),
-            snapshot_interval: cometbft.snapshot_interval,
-            snapshot_writer: None,
+            snapshots: home.snapshots(),
         };
         let stop = self.stop.clone();
         spawn("abci", move |runtime| {
@@ -437,6 +456,8 @@ impl SharedHandles {
             syncing: Arc::clone(&self.syncing),
             peers,
             miner: self.miner.clone(),
+            traces: self.traces.clone(),
+            snapshots: None,
             queries: None,
             app: None,
             is_under_cometbft: false,

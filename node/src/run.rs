@@ -139,7 +139,7 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
                 let validator = signing_key.as_ref().map(|key| key.public_key().address());
                 let consensus = match abci {
                     Some(abci) => tokio::select! {
-                        cometbft = abci::accept_cometbft(abci, &network.genesis, &home, &settings) => ConsensusMode::CometBft(Box::new(cometbft?)),
+                        cometbft = abci::accept_cometbft(abci, &network.genesis, &home) => ConsensusMode::CometBft(Box::new(cometbft?)),
                         _ = signals.next_stop_signal() => return Ok(()),
                     },
                     None => ConsensusMode::BuiltIn(Box::new((signing_key, disks))),

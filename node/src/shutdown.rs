@@ -33,6 +33,10 @@ pub(crate) struct Signals {
 
 impl Signals {
     pub(crate) fn new() -> std::io::Result<Self> {
+        // Tokio never removes the handler, so a write beyond `ulimit -f` fails as on a full disk instead of killing the process.
+        drop(signal(SignalKind::from_raw(
+            rustix::process::Signal::XFSZ.as_raw(),
+        ))?);
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,

@@ -1,27 +1,46 @@
-//! Metrics of the SQL database.
+//! Metrics and traces of the SQL database.
 
 use std::sync::Arc;
 
 use pyralog_primitives::ByteCount;
-use pyralog_session::{Database, Observer, StatementReport};
+use pyralog_session::{Database, Observer, StatementReport, StatementTrace};
 use pyralog_telemetry::metrics::Metrics;
+use pyralog_telemetry::traces::Tracer;
 
-/// Passes the events of the database to its metrics.
-pub(crate) struct DatabaseObserver(pub(crate) Arc<Metrics>);
+use crate::traces::trace_statement;
+
+/// Passes the events of the database to its metrics and traces.
+pub(crate) struct DatabaseObserver {
+    pub(crate) metrics: Arc<Metrics>,
+    /// `None` if the node exports no traces.
+    pub(crate) tracer: Option<Tracer>,
+    /// Set if traces contain the text of statements.
+    pub(crate) is_text_exported: bool,
+}
 
 impl Observer for DatabaseObserver {
     fn on_statement(&self, report: StatementReport) {
-        let metrics = &self.0.database;
+        let metrics = &self.metrics.database;
         metrics.observe_statement(report.kind, report.outcome, report.took);
         metrics.add_returned_rows(report.row_count);
     }
 
+    fn is_tracing(&self) -> bool {
+        self.tracer.is_some()
+    }
+
+    fn on_statement_trace(&self, trace: &StatementTrace<'_>) {
+        if let Some(tracer) = &self.tracer {
+            trace_statement(tracer, trace, self.is_text_exported);
+        }
+    }
+
     fn on_commit(&self) {
-        self.0.database.count_commit();
+        self.metrics.database.count_commit();
     }
 
     fn on_large_read(&self) {
-        self.0.database.count_large_read();
+        self.metrics.database.count_large_read();
     }
 }
 

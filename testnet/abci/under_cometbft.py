@@ -10,7 +10,7 @@ from evidence import duplicate_vote_evidence
 from network import HTTP, STAKE, VALIDATOR_COUNT, Node, Process, rpc
 
 SNAPSHOT_INTERVAL = 50
-# Enough for a snapshot of two chunks.
+# Enough for a snapshot of several chunks.
 LARGE_VALUE_COUNT = 80
 TOKEN = 10**9
 
@@ -178,9 +178,9 @@ def join_by_state_sync(network, nodes):
     )
     node.start()
     network.check(
-        "a new node restores a snapshot of two chunks",
+        "a new node restores a snapshot of several chunks",
         lambda: int(node.comet_rpc("status")["sync_info"]["earliest_block_height"]) > snapshot_height
-        and "chunks=2" in node.app.log.read_text(),
+        and re.search(r"chunks=([2-9]|\d\d)", node.app.log.read_text()),
     )
     check_roots(network, [*nodes, node], "the new node follows")
     transfer(network, node, [*nodes, node])

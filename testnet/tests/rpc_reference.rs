@@ -279,6 +279,7 @@ impl Reference {
                 method,
                 "pyralog_submitWork"
                     | "pyralog_abciQuery"
+                    | "pyralog_snapshotChunk"
                     | "pyralog_miningJob"
                     | "pyralog_submitNonce"
             )
@@ -362,6 +363,7 @@ fn field_table(method: &str) -> String {
         "pyralog_validators" => &[("", "ValidatorsView"), ("validators[].", "ValidatorView")],
         "pyralog_statements" => &[("", "StatementsView"), ("statements[].", "StatementView")],
         "pyralog_shieldedActions" => &[("", "ShieldedActionsView")],
+        "pyralog_snapshots" => &[("[].", "SnapshotView")],
         "pyralog_peers" => &[
             ("", "PeersView"),
             ("connected[].", "PeerView"),

@@ -33,6 +33,8 @@ pub(crate) enum Component {
     Api,
     /// Service that anchors a database on a chain, with or without a node in the same process.
     Anchor,
+    /// Ledger with its store, which the command line restores from snapshots.
+    Replica,
     /// Configuration of the node, which the command line uses too.
     Config,
     Node,
@@ -47,16 +49,16 @@ pub(crate) enum Component {
 
 use Component::{
     Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Disk, Engine, Files, Fuzz, Genesis, Guard,
-    Keys, Lock, Node, P2p, Primitives, Records, Sql, TestSupport, Testnet, Tidy, Tree, Zk,
+    Keys, Lock, Node, P2p, Primitives, Records, Replica, Sql, TestSupport, Testnet, Tidy, Tree, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Chain, Guard, Disk, Files, Cluster, Records, Sql, Api, Anchor,
-    Config, Zk, Cli,
+    Config, Replica, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Guard, Disk, Files, P2p, Cluster, Tree,
-    Records, Sql, Chain, Api, Anchor, Config, Node,
+    Records, Sql, Chain, Api, Anchor, Config, Replica, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -76,6 +78,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Chain,
     Api,
     Config,
+    Replica,
     Node,
     Cli,
     Testnet,
@@ -141,6 +144,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         "node/signer",
         Node,
         &[Primitives, Keys, Genesis, Consensus, Guard, Files, Config],
+    ),
+    (
+        "node/replica",
+        Replica,
+        &[Primitives, Genesis, Cluster, Tree, Chain],
     ),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),

@@ -13,7 +13,9 @@ pub mod files;
 pub mod genesis;
 pub mod input;
 mod output;
+mod progress;
 
 pub use error::ConsoleError;
 pub use exit::{CommandError, Exit, run};
 pub use output::{Console, Format, Row, format_rows, format_table, wrap};
+pub use progress::ProgressBar;

@@ -22,6 +22,7 @@ mod queries;
 mod rollup;
 mod rows;
 mod shielded;
+mod snapshot;
 mod sql;
 mod stake;
 mod storage;
@@ -77,6 +78,7 @@ pub(crate) use rollup::{
 };
 pub(crate) use rows::{ProveRow, SqlServer};
 pub(crate) use shielded::{ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey};
+pub(crate) use snapshot::{RestoreSnapshot, SnapshotCommand};
 pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
 pub(crate) use storage::StorageCommand;
@@ -292,6 +294,9 @@ Examples:
     /// Manage the peers of a node
     #[command(subcommand)]
     Peers(PeersCommand),
+    /// Start a new node from the state of another one (state sync)
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
     /// Show the status of a node
     Status,
     /// Watch a node live: health, blocks, validators and peers

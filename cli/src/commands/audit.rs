@@ -117,9 +117,9 @@ pub(super) fn run(args: &AuditDatabase, context: &Context<'_>) -> Result<Exit, C
     )?;
     problems.extend(checked.problems.iter().cloned());
     drop(log);
-    console.progress(format_args!("reading all rows"));
-    let report = pyramid.audit(&BTreeMap::from([(PARTITION, anchors)]));
-    console.clear_progress();
+    let report = console.with_timer("reading all rows", || {
+        pyramid.audit(&BTreeMap::from([(PARTITION, anchors)]))
+    });
     let report = report?.remove(&PARTITION).unwrap_or_default();
     problems.extend(report.problems.iter().map(ToString::to_string));
     let view = AuditView::new(&report, &checked, problems);

@@ -107,7 +107,8 @@ struct VerifiedView {
 }
 
 fn verify(args: &DatabaseDir, console: &Console) -> Result<(), CliError> {
-    let summaries = open(&args.dir)?.verify()?;
+    let pyramid = open(&args.dir)?;
+    let summaries = console.with_timer("verifying", || pyramid.verify())?;
     print_verified(&summaries, console)?;
     console.info("every row matches its record");
     Ok(())
@@ -119,9 +120,11 @@ fn copy(args: &CopyDatabase, console: &Console, done: &str) -> Result<(), CliErr
         path: args.to.clone(),
         source,
     })?;
-    pyramid.back_up::<CliError>(&args.to.join(ROWS))?;
+    console.with_timer("copying", || {
+        pyramid.back_up::<CliError>(&args.to.join(ROWS))
+    })?;
     let copy = open(&args.to)?;
-    let summaries = copy.verify()?;
+    let summaries = console.with_timer("verifying the copy", || copy.verify())?;
     print_verified(&summaries, console)?;
     console.info(done);
     Ok(())

@@ -37,6 +37,7 @@ mod secrets;
 mod serve;
 mod shared;
 pub(crate) mod shielded;
+pub(crate) mod snapshot;
 mod sql;
 mod stake;
 mod status;
@@ -112,6 +113,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Cluster(verb) => return cluster::run(verb, console),
         Command::Sql(args) => return sql::run(args, context),
         Command::Peers(verb) => peers::run(verb, context)?,
+        Command::Snapshot(verb) => snapshot::run(verb, context)?,
         Command::Status => status::show(context)?,
         Command::Top(args) => top::run(args, context)?,
         Command::Doctor(args) => return doctor::run(args, context),

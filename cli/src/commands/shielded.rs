@@ -261,10 +261,9 @@ fn download_actions(
 ) -> Result<Height, CliError> {
     let (pool, height) = fetch_pool(node, trust, context)?;
     let (count, mut next, mut hash) = (pool.action_count.get(), 0, Hash::ZERO);
+    let mut bar = context.console.progress_bar("scanning the pool", count);
     while next < count {
-        context
-            .console
-            .progress(format_args!("scanning: {next} of {count} actions"));
+        bar.set(next);
         let page =
             node.request_with_backoff(|client| client.shielded_actions(LeafIndex::new(next)))?;
         if page.actions.is_empty() {
@@ -275,7 +274,7 @@ fn download_actions(
             (next, hash) = (next + 1, action.chain_hash(hash));
         }
     }
-    context.console.clear_progress();
+    drop(bar);
     if hash != pool.actions_hash {
         return Err(ShieldedError::ActionsMismatch.into());
     }

@@ -82,27 +82,17 @@ fn open(path: &Path, output: &Path, console: &Console) -> Result<(), CliError> {
         // An unwritable directory must not waste the work.
         drop(StagedFile::new(output, &[], Access::Owner)?);
     }
-    let (total, start) = (lock.squarings().get(), Instant::now());
+    let total = lock.squarings().get();
+    let mut bar = console.progress_bar("squaring", total);
     let mut opening = Opening::new(lock);
     let opened = loop {
         match opening.run(STEP) {
-            Ok(Progress::Running { left }) => {
-                let done = total - left.get();
-                let seconds =
-                    start.elapsed().as_millis() * u128::from(left.get()) / u128::from(done) / 1000;
-                console.progress(format_args!(
-                    "squaring: {} %, {}:{:02}:{:02} left",
-                    100 * done / total,
-                    seconds / 3600,
-                    seconds / 60 % 60,
-                    seconds % 60
-                ));
-            }
+            Ok(Progress::Running { left }) => bar.set(total - left.get()),
             Ok(Progress::Open(payload)) => break Ok(payload),
             Err(error) => break Err(TimelockError::from(error)),
         }
     };
-    console.clear_progress();
+    drop(bar);
     if is_stdout {
         return Ok(console.print_raw(&opened?)?);
     }

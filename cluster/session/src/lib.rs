@@ -83,7 +83,7 @@ pub use leader::{
     Unavailable,
 };
 pub use login::PasswordError;
-pub use monitor::{Observer, StatementReport, Usage};
+pub use monitor::{Observer, StatementReport, StatementStep, StatementTrace, Usage};
 pub use session::ClientSession;
 pub use shared::{SharedChain, Submitted};
 pub use statement::Statement;

@@ -1,4 +1,4 @@
-//! Monitoring of a database: metrics, and the log of slow statements.
+//! Monitoring of a database: metrics, traces, and the log of slow statements.
 //!
 //! A [`RunningStatement`] measures the work of the session for a statement: to execute it, to compute
 //! its rows, and to commit if the statement is a transaction of its own. The time in which the client
@@ -7,7 +7,7 @@
 //!
 //! # Invariants
 //!
-//! - The log contains no bind parameters, and no text that may set the password of a role.
+//! - Log and traces contain no bind parameters, and no text that may set the password of a role.
 //! - Labels of metrics are constants, so clients cannot create time series.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,6 +35,14 @@ pub trait Observer: Send + Sync + 'static {
     /// A statement has ended.
     fn on_statement(&self, report: StatementReport);
 
+    /// Reports whether the observer needs [`Self::on_statement_trace`].
+    fn is_tracing(&self) -> bool {
+        false
+    }
+
+    /// A statement that was executed has ended.
+    fn on_statement_trace(&self, _trace: &StatementTrace<'_>) {}
+
     /// A transaction has committed.
     fn on_commit(&self);
 
@@ -53,6 +61,28 @@ pub struct StatementReport {
     pub took: Duration,
     /// Number of rows that the client got.
     pub row_count: usize,
+}
+
+/// Steps of a statement, for a trace.
+#[derive(Clone, Copy, Debug)]
+pub struct StatementTrace<'a> {
+    /// Measurements of the statement.
+    pub report: StatementReport,
+    /// Start of the text that the client sent, unless it may contain a password.
+    pub text: &'a str,
+    /// Steps in the order of their starts.
+    pub steps: &'a [StatementStep],
+}
+
+/// Step of a statement. If it repeats, it lasts from the first start to the last end.
+#[derive(Clone, Copy, Debug)]
+pub struct StatementStep {
+    /// `execute`, `fetch`, `copy` or `commit`.
+    pub name: &'static str,
+    /// Start time.
+    pub start: Instant,
+    /// End time.
+    pub end: Instant,
 }
 
 /// Current use of a database.
@@ -157,6 +187,8 @@ pub(crate) struct RunningStatement {
     kind: &'static str,
     /// Set if the statement is logged when it takes long.
     log: Option<LogEntry>,
+    /// Text of the statement, if the observer traces it.
+    traced_text: Option<Arc<str>>,
     progress: Mutex<Progress>,
 }
 
@@ -167,8 +199,9 @@ struct LogEntry {
     text: Arc<str>,
 }
 
-#[derive(Clone, Copy)]
 struct Progress {
+    /// Empty unless the statement is traced.
+    steps: Vec<StatementStep>,
     outcome: &'static str,
     took: Duration,
     row_count: usize,
@@ -180,9 +213,15 @@ impl RunningStatement {
     }
 
     /// Adds a call of the session that began at `start`.
-    pub(crate) fn add<T>(&self, start: Instant, result: &Result<T, SqlError>) {
-        let mut progress = self.progress();
-        progress.took += start.elapsed();
+    pub(crate) fn add<T>(&self, name: &'static str, start: Instant, result: &Result<T, SqlError>) {
+        let (mut progress, end) = (self.progress(), Instant::now());
+        progress.took += end - start;
+        if self.traced_text.is_some() {
+            match progress.steps.iter_mut().find(|step| step.name == name) {
+                Some(step) => step.end = end,
+                None => progress.steps.push(StatementStep { name, start, end }),
+            }
+        }
         if let Err(error) = result {
             progress.outcome = outcome_of(error);
         }
@@ -241,13 +280,26 @@ impl Drop for RunningStatement {
             outcome,
             took,
             row_count,
-        } = *self.progress();
-        self.database.monitor().report(StatementReport {
+            ref steps,
+        } = *self
+            .progress
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner);
+        let report = StatementReport {
             kind: self.kind,
             outcome,
             took,
             row_count,
-        });
+        };
+        let monitor = self.database.monitor();
+        monitor.report(report);
+        if let (Some(text), Some(observer)) = (&self.traced_text, monitor.observer.get()) {
+            observer.on_statement_trace(&StatementTrace {
+                report,
+                text: shown_text(text),
+                steps,
+            });
+        }
         let log = self.log.as_ref();
         if let Some(log) = log.filter(|log| took >= log.min_duration) {
             tracing::info!(
@@ -270,11 +322,15 @@ impl ClientSession {
             role: settings.session_role().name(),
             text: Arc::clone(&statement.text),
         });
+        let observer = self.client.database.monitor().observer.get();
+        let is_traced = observer.is_some_and(|observer| observer.is_tracing());
         Arc::new(RunningStatement {
+            traced_text: is_traced.then(|| Arc::clone(&statement.text)),
             database: self.client.database.clone(),
             kind: kind_of(statement.bound.statement.kind()),
             log,
             progress: Mutex::new(Progress {
+                steps: Vec::new(),
                 outcome: "ok",
                 took: Duration::ZERO,
                 row_count: 0,

@@ -1150,7 +1150,7 @@ impl pyralog_wire::Session for ClientSession {
         self.running = Some(Arc::clone(&running));
         let executed = self.execute_client_statement(statement, parameters).await;
         self.client.leader.wait_for_release().await;
-        running.add(start, &executed);
+        running.add("execute", start, &executed);
         Ok(running.attach_to(executed?))
     }
 
@@ -1161,7 +1161,7 @@ impl pyralog_wire::Session for ClientSession {
     ) -> Result<Batch, SqlError> {
         let start = Instant::now();
         let batch = self.fetch_rows(&mut cursor.cursor, row_count_max);
-        cursor.statement.add(start, &batch);
+        cursor.statement.add("fetch", start, &batch);
         if let Ok(batch) = &batch {
             cursor.statement.add_rows(batch.rows.len());
         }
@@ -1176,7 +1176,7 @@ impl pyralog_wire::Session for ClientSession {
         let start = Instant::now();
         let written = self.write(&statement, Input::Rows(rows)).await;
         if let Some(running) = &self.running {
-            running.add(start, &written);
+            running.add("copy", start, &written);
         }
         written.map(|_| ())
     }
@@ -1193,7 +1193,7 @@ impl pyralog_wire::Session for ClientSession {
         let committed = self.auto_commit().await;
         self.client.leader.wait_for_release().await;
         if let Some(running) = running {
-            running.add(start, &committed);
+            running.add("commit", start, &committed);
         }
         let snapshot = self
             .transaction

@@ -8,13 +8,15 @@ use pyralog_chain::{Application, CheckError, FinalizeError, IsChecked, Ledger, S
 use pyralog_genesis::Genesis;
 use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{Canonical, List};
+use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::{Offence, VoteKind};
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{Height, Round};
+use pyralog_primitives::{BlockId, Hash, Height, Round, StateRoot};
 use pyralog_replica::DurableState;
+use pyralog_replica::snapshot::TrustedBlock;
 use pyralog_store::ReadError;
 use tendermint_proto::google::protobuf::Timestamp;
 use tendermint_proto::v0_38::types::BlockIdFlag;
@@ -92,13 +94,26 @@ struct BlockInfo<'a> {
 
 /// Returns the app hash after a block: state root, block id and receipts root. With the last two, it covers all that
 /// a node needs to continue from a snapshot.
-pub(crate) fn app_hash(tip: &Tip) -> Vec<u8> {
+fn app_hash(tip: &Tip) -> Vec<u8> {
     let parts = [
         tip.tree.root().get(),
         tip.block.get(),
         tip.receipts_root.get(),
     ];
     parts.iter().flat_map(|hash| *hash.as_bytes()).collect()
+}
+
+/// Splits an app hash into its parts.
+pub(crate) fn parse_app_hash(app_hash: &[u8]) -> Option<TrustedBlock> {
+    let ([state_root, id, receipts_root], []) = app_hash.as_chunks() else {
+        return None;
+    };
+    Some(TrustedBlock {
+        id: BlockId::new(Hash::new(*id)),
+        state_root: StateRoot::new(Hash::new(*state_root)),
+        receipts_root: MerkleRoot::new(Hash::new(*receipts_root)),
+        certificate: None,
+    })
 }
 
 /// Checks that `CometBFT` starts the same chain.

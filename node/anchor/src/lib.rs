@@ -132,8 +132,8 @@ pub enum AnchoringError {
     },
     /// The database does not have the records of the journal.
     #[error(
-        "the journal '{journal}' has {anchored} records that this database does not have: it was \
-         restored from an old backup, or changed; restore a newer one"
+        "the journal '{journal}' commits to {anchored} records, of which this database lacks some: it was \
+         restored from an old backup, or changed; restore a newer one, or move the rows to a new database with pg_dump"
     )]
     OtherHistory {
         /// Name of the journal.

@@ -41,7 +41,8 @@ pub use hex::{Hex, HexValueError};
 pub use methods::{PyralogClient, PyralogServer};
 pub use node_views::{
     BlockView, CheckStatus, CheckView, ConfirmationsView, GenesisView, HealthView, Limits,
-    MiningJobView, NodeStatus, ReceiptView, ValidatorView, ValidatorsView,
+    MiningJobView, NodeStatus, ReceiptView, SNAPSHOT_CHUNK_BYTES, SnapshotChunk, SnapshotView,
+    ValidatorView, ValidatorsView,
 };
 pub use openapi::{ROUTES, Route, http_status, openapi_document};
 pub use openrpc::openrpc_document;

@@ -17,8 +17,8 @@ use crate::{
     AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
     EventFilter, EventItem, GenesisView, HealthView, Hex, Limits, MiningJobView, NodeStatus,
     PeersView, QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult,
-    StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus,
-    ValidatorsView, WaitFor, WorkChallenge,
+    SnapshotChunk, SnapshotView, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
+    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 
 type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
@@ -156,6 +156,10 @@ pub(crate) const METHODS: &[Method] = &[
     method::<ShieldedActionsView>("pyralog_shieldedActions", "Returns up to 256 shielded actions from an index on, for wallets to scan.",
         &[required::<LeafIndex>("start", "index of the first action, from 0: a decimal number as a string")],
         "{actions: [{height, nullifiers, outputs}], count, root, balance, height}"),
+    method::<Vec<SnapshotView>>("pyralog_snapshots", "Returns the snapshots that the node serves for state sync, newest first.", &[],
+        "list of {height, size}"),
+    method::<SnapshotChunk>("pyralog_snapshotChunk", "Returns 1 MiB of a snapshot, or the rest of it.",
+        &[required::<Height>("height", HEIGHT), required::<u32>("index", "number of the chunk, from 0")], "bytes in hex"),
     method::<PeersView>("pyralog_peers", "Returns the connected and the banned peers.", &[],
         "{address, connected, banned, foreign_peers}"),
     method::<()>("pyralog_banPeer", "Bans a peer for a given duration. Needs the admin token.",

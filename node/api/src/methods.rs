@@ -18,9 +18,9 @@ use serde_json::{Map, Value};
 use crate::{
     AbciQueryResult, AccountView, BlockItem, BlockView, ConfirmationsView, Cursor, EntriesView,
     EventFilter, EventItem, GenesisView, HealthView, Hex, MiningJobView, NodeStatus, PeersView,
-    QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, StateView,
-    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
-    WaitFor, WorkChallenge,
+    QueryFormat, QueryResult, ReceiptView, ShieldedActionsView, SimulationResult, SnapshotChunk,
+    SnapshotView, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
+    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 
 /// RPC methods of a node. [`crate::openrpc_document`] describes each.
@@ -176,6 +176,18 @@ pub trait Pyralog {
         &self,
         start: LeafIndex,
     ) -> Result<ShieldedActionsView, ErrorObjectOwned>;
+
+    /// Returns the snapshots that the node serves, newest first.
+    #[method(name = "snapshots")]
+    async fn snapshots(&self) -> Result<Vec<SnapshotView>, ErrorObjectOwned>;
+
+    /// Returns a chunk of a snapshot.
+    #[method(name = "snapshotChunk")]
+    async fn snapshot_chunk(
+        &self,
+        height: Height,
+        index: u32,
+    ) -> Result<SnapshotChunk, ErrorObjectOwned>;
 
     /// Returns the genesis document and its hash.
     #[method(name = "genesis")]

@@ -3,6 +3,7 @@
 use pyralog_genesis::Parameters;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::{
     Address, Amount, BlockCount, BlockId, ByteCount, DurationMs, GenesisHash, Hash, HashCount,
@@ -163,6 +164,21 @@ pub struct GenesisView {
     /// The genesis document, as the node read it.
     pub document: String,
 }
+
+/// Snapshot that a node serves for state sync.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SnapshotView {
+    /// Height of its block.
+    pub height: Height,
+    /// Size in bytes.
+    pub size: ByteCount,
+}
+
+/// Size of each chunk of a snapshot but the last.
+pub const SNAPSHOT_CHUNK_BYTES: usize = 1024 * 1024;
+
+/// Part of a snapshot.
+pub type SnapshotChunk = Bytes<SNAPSHOT_CHUNK_BYTES>;
 
 /// Limits of this node. Error responses name the limit that a request exceeds.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

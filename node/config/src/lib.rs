@@ -45,5 +45,5 @@ pub use origin::{LineNumber, Origin};
 pub use settings::{
     ConsensusSettings, ConsoleSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings,
     LogFormat, LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,
-    RpcSettings, Settings, StoreSettings,
+    RpcSettings, Settings, StoreSettings, TracesSettings,
 };

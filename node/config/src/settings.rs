@@ -193,6 +193,20 @@ settings! {
         /// Listen address.
         listen: SocketAddr = "127.0.0.1:26660", ANY;
     }
+    /// OpenTelemetry traces of transactions and SQL statements.
+    traces: TracesSettings {
+        /// Export traces.
+        enabled: bool = "false", ANY;
+        /// URL of a collector that accepts OTLP over HTTP, without TLS.
+        endpoint: String = "http://127.0.0.1:4318/v1/traces", ANY;
+        /// Trace one in this many transactions and statements. Use the same value on
+        /// all nodes, so that they trace the same transactions.
+        sample_one_in: u32 = "100",
+            at_least(1, "the number is no ratio; set enabled to false")
+                .at_most(1_000_000_000, "the node traces nothing");
+        /// Include the text of SQL statements. It may contain personal data.
+        statement_text: bool = "false", ANY;
+    }
     /// Web console: blocks, accounts, SQL and health in a browser.
     console: ConsoleSettings {
         /// Serve the console.
@@ -278,6 +292,13 @@ settings! {
         keep_blocks: BlockCount = "0",
             at_least(16, "a client that was disconnected for some seconds cannot catch up")
                 .at_most(1_000_000_000, "the node never prunes; use 0 to retain all blocks")
+                .or_zero();
+        /// Number of blocks between snapshots, from which other nodes can start with
+        /// `pyralog snapshot restore`. Two are retained, each as large as the state.
+        /// 0 disables snapshots. `pyralog-node abci` has a flag instead.
+        snapshot_interval: BlockCount = "0",
+            at_least(4, "a snapshot is deleted before a node has downloaded it")
+                .at_most(1_000_000_000, "the node never writes one; use 0")
                 .or_zero();
     }
     /// Pending transactions.

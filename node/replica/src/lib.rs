@@ -12,6 +12,7 @@
 
 mod proofs;
 mod replica;
+pub mod snapshot;
 mod view;
 
 pub use proofs::{ProofError, Prover};

@@ -4,20 +4,18 @@
 //! The mempool of `CometBFT` only gossips them.
 
 use std::collections::BTreeSet;
-use std::thread::JoinHandle;
 
 use pyralog_abci::proto::response_offer_snapshot::Result as OfferResult;
 use pyralog_abci::proto::response_verify_vote_extension::VerifyStatus;
 use pyralog_abci::proto::{self, request::Value as Request, response::Value as Response};
-use pyralog_abci::snapshot::Snapshots;
 use pyralog_abci::{LedgerApp, PendingRequest, check_init_chain, check_tx_error};
 use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{BlockSpace, PoolTransaction, Status};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{BlockCount, Height, SignedTransactionId};
+use pyralog_primitives::{Height, SignedTransactionId};
+use pyralog_replica::snapshot::SnapshotDir;
 use tokio::sync::{mpsc, watch};
 
 use super::committer::{CommitRequest, Committer, chain_state};
@@ -34,11 +32,7 @@ pub(crate) struct AbciThread {
     pub(crate) skipped_upgrade: Option<Height>,
     pub(crate) pool: PoolHandle,
     pub(crate) committer: Committer,
-    pub(crate) snapshots: Snapshots,
-    /// Number of blocks between snapshots; 0 disables them.
-    pub(crate) snapshot_interval: BlockCount,
-    /// Thread that writes the latest snapshot.
-    pub(crate) snapshot_writer: Option<JoinHandle<()>>,
+    pub(crate) snapshots: SnapshotDir,
 }
 
 impl AbciThread {
@@ -48,40 +42,34 @@ impl AbciThread {
         (mut first, mut requests): (Option<PendingRequest>, mpsc::Receiver<PendingRequest>),
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), Halt> {
-        let served = async {
-            loop {
-                check_upgrade(&self.app.ledger().rules().config, self.skipped_upgrade)?;
-                let next = async {
-                    match first.take() {
-                        None => requests.recv().await,
-                        first => first,
-                    }
-                };
-                let pending = tokio::select! {
-                    // Also completes if the sender is dropped.
-                    _ = stop.wait_for(|stop| *stop) => None,
-                    pending = next => pending,
-                };
-                let Some(PendingRequest { request, reply }) = pending else {
-                    return Ok(());
-                };
-                // A receiver is gone if its connection has closed.
-                if let Request::CheckTx(request) = request {
-                    let pool = self.pool.clone();
-                    tokio::spawn(async move {
-                        let _ = reply.send(Response::CheckTx(
-                            check_transaction(&pool, &request.tx).await,
-                        ));
-                    });
-                } else {
-                    let _ = reply.send(self.respond(request).await?);
+        loop {
+            check_upgrade(&self.app.ledger().rules().config, self.skipped_upgrade)?;
+            let next = async {
+                match first.take() {
+                    None => requests.recv().await,
+                    first => first,
                 }
+            };
+            let pending = tokio::select! {
+                // Also completes if the sender is dropped.
+                _ = stop.wait_for(|stop| *stop) => None,
+                pending = next => pending,
+            };
+            let Some(PendingRequest { request, reply }) = pending else {
+                return Ok(());
+            };
+            // A receiver is gone if its connection has closed.
+            if let Request::CheckTx(request) = request {
+                let pool = self.pool.clone();
+                tokio::spawn(async move {
+                    let _ = reply.send(Response::CheckTx(
+                        check_transaction(&pool, &request.tx).await,
+                    ));
+                });
+            } else {
+                let _ = reply.send(self.respond(request).await?);
             }
-        };
-        let served = served.await;
-        // It reads the store, which must close before the process ends.
-        let _ = self.snapshot_writer.map(JoinHandle::join);
-        served
+        }
     }
 
     async fn respond(&mut self, request: Request) -> Result<Response, Halt> {
@@ -122,13 +110,13 @@ impl AbciThread {
                 Response::Commit(proto::ResponseCommit::default())
             }
             Request::ListSnapshots(_) => Response::ListSnapshots(proto::ResponseListSnapshots {
-                snapshots: self.snapshots.list(),
+                snapshots: pyralog_abci::snapshot::list(&self.snapshots),
             }),
             Request::LoadSnapshotChunk(request) => {
                 // An empty chunk tells the peer that the snapshot is gone.
                 let chunk = self
                     .snapshots
-                    .load_chunk(request.height, request.chunk)
+                    .read_chunk(Height::new(request.height), request.chunk)
                     .unwrap_or_default();
                 Response::LoadSnapshotChunk(proto::ResponseLoadSnapshotChunk {
                     chunk: chunk.into(),
@@ -187,7 +175,6 @@ impl AbciThread {
         self.pool
             .update(mempool_update(&batch, chain_state(&batch).base_fee, &rules))
             .await;
-        self.start_snapshot(&batch)?;
         self.committer.commit(CommitRequest {
             batch,
             provable: None,
@@ -195,32 +182,6 @@ impl AbciThread {
         })?;
         self.app.on_durable();
         self.committer.prune(height)
-    }
-
-    /// Starts to write a snapshot if one is due, unless the last one is still being written. The batch must not be
-    /// committed yet.
-    fn start_snapshot(&mut self, batch: &CommitBatch) -> Result<(), Halt> {
-        let height = batch.block.header.height;
-        let is_idle = self
-            .snapshot_writer
-            .as_ref()
-            .is_none_or(JoinHandle::is_finished);
-        if !height.get().is_multiple_of(self.snapshot_interval.get()) || !is_idle {
-            return Ok(());
-        }
-        let view = self
-            .committer
-            .store
-            .view()
-            .map_err(|error| Halt::Read(error.to_string()))?;
-        let (snapshots, batch) = (self.snapshots.clone(), batch.clone());
-        self.snapshot_writer = Some(std::thread::spawn(move || {
-            match snapshots.create(&view, &batch) {
-                Ok(()) => tracing::info!(%height, "snapshot created"),
-                Err(error) => tracing::error!(%height, %error, "cannot create a snapshot"),
-            }
-        }));
-        Ok(())
     }
 }
 

@@ -16,6 +16,8 @@ use tokio::sync::mpsc;
 
 use super::feed::{ChainHead, Feed};
 use super::halt::Halt;
+use super::snapshot_writer::SnapshotWriter;
+use crate::traces::TransactionTraces;
 
 /// A final block that is not yet durable.
 pub(crate) struct CommitRequest {
@@ -30,6 +32,9 @@ pub(crate) struct CommitRequest {
 /// the time. Too high: blocks beyond `keep_blocks` stay on disk for longer.
 const PRUNE_INTERVAL: u64 = 256;
 
+/// Distances from the oldest height at which the first blocks after a snapshot are committed.
+const RESTORED_AGES: std::ops::Range<u64> = 2..16;
+
 /// Commits final blocks and publishes them.
 pub(crate) struct Committer {
     pub(crate) store: Arc<Store>,
@@ -37,12 +42,16 @@ pub(crate) struct Committer {
     pub(crate) metrics: Arc<Metrics>,
     /// Number of retained heights; `None` disables pruning.
     pub(crate) keep_blocks: Option<BlockCount>,
+    /// `None` if the node writes no snapshots.
+    pub(crate) snapshots: Option<SnapshotWriter>,
+    /// `None` if the node exports no traces.
+    pub(crate) traces: Option<Arc<TransactionTraces>>,
 }
 
 impl Committer {
     /// Commits blocks until the channel closes, and reports each to the driver. Queued blocks are committed first.
     pub(crate) fn run(
-        self,
+        mut self,
         mut blocks: mpsc::Receiver<CommitRequest>,
         events: &mpsc::Sender<Event>,
     ) -> Result<(), Halt> {
@@ -58,18 +67,24 @@ impl Committer {
     }
 
     /// Writes a block durably, and publishes it.
-    pub(super) fn commit(&self, block: CommitRequest) -> Result<(), Halt> {
+    pub(super) fn commit(&mut self, block: CommitRequest) -> Result<(), Halt> {
         let CommitRequest {
             batch,
             provable,
             rules,
         } = block;
+        if let Some(snapshots) = &mut self.snapshots {
+            snapshots.start_if_due(&self.store, &batch)?;
+        }
         let start = Instant::now();
         self.store.commit(&batch).map_err(|error| match error {
             CommitError::Stopped(stopped) => Halt::Stopped(stopped),
             other => Halt::Commit(other),
         })?;
         self.metrics.store.observe_commit(start.elapsed());
+        if let Some(traces) = &self.traces {
+            traces.on_commit(&batch.block, start);
+        }
         let header = &batch.block.header;
         let height = header.height;
         let chain = chain_state(&batch);
@@ -114,6 +129,12 @@ impl Committer {
     /// Prunes old blocks, if that is due at this height.
     pub(super) fn prune(&self, height: Height) -> Result<(), Halt> {
         let oldest = self.store.oldest();
+        // A store from a snapshot has the state of its oldest height, but not its block, which readers expect.
+        let may_be_restored =
+            oldest.get() > 0 && RESTORED_AGES.contains(&(height.get() - oldest.get()));
+        if may_be_restored && matches!(self.store.certificate(oldest), Ok(None)) {
+            return self.prune_below(Height::new(oldest.get() + 1));
+        }
         match self.prune_height(height).filter(|due| *due > oldest) {
             None => Ok(()),
             Some(due) => self.prune_below(due),

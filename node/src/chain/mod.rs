@@ -61,6 +61,7 @@ mod membership;
 mod miner;
 mod proposal_delay;
 mod signer;
+mod snapshot_writer;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -93,6 +94,7 @@ pub use halt::Halt;
 pub(crate) use miner::{Miner, MinerSettings};
 pub(crate) use proposal_delay::proposal_delay;
 pub(crate) use signer::{GuardedKey, NodeSigner, ValidatorKey};
+pub(crate) use snapshot_writer::SnapshotWriter;
 
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
@@ -146,6 +148,10 @@ pub(crate) struct ChainComponents<E, S, D, N> {
     pub(crate) clock: Clock,
     /// Number of retained heights; `None` disables pruning.
     pub(crate) keep_blocks: Option<BlockCount>,
+    /// `None` if the node writes no snapshots.
+    pub(crate) snapshots: Option<SnapshotWriter>,
+    /// `None` if the node exports no traces.
+    pub(crate) traces: Option<Arc<crate::traces::TransactionTraces>>,
     pub(crate) stop: watch::Receiver<bool>,
 }
 
@@ -194,6 +200,8 @@ where
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),
             keep_blocks: self.keep_blocks,
+            snapshots: self.snapshots,
+            traces: self.traces,
         };
         let durable_events = events_in.clone();
         let execution = Execution {

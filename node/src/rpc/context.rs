@@ -7,6 +7,7 @@ use pyralog_config::RpcSettings;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::Address;
 use pyralog_replica::Prover;
+use pyralog_replica::snapshot::SnapshotDir;
 use pyralog_store::Store;
 use pyralog_swarm::{PeerInfo, SwarmHandle};
 use pyralog_telemetry::metrics::Metrics;
@@ -20,6 +21,7 @@ use crate::chain::{ChainHead, Feed, Miner};
 use crate::health::Health;
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
+use crate::traces::TransactionTraces;
 
 /// State that all requests share.
 pub(crate) struct RpcContext {
@@ -41,6 +43,10 @@ pub(crate) struct RpcContext {
     pub(crate) peers: Option<SwarmHandle>,
     /// `None` if the node does not mine.
     pub(crate) miner: Option<Arc<Miner>>,
+    /// `None` if the node exports no traces.
+    pub(crate) traces: Option<Arc<TransactionTraces>>,
+    /// `None` if the node serves no snapshots.
+    pub(crate) snapshots: Option<SnapshotDir>,
     /// SQL database; `None` if it is disabled.
     pub(crate) queries: Option<QueryService>,
     /// ABCI application; `None` if the network has none.

@@ -9,9 +9,9 @@ use jsonrpsee::{Extensions, PendingSubscriptionSink};
 use pyralog_api::{
     AbciQueryResult, AccountView, BlockView, ConfirmationsView, Cursor, EntriesView, EventFilter,
     GenesisView, HealthView, Hex, MiningJobView, NodeStatus, PeersView, PyralogServer, QueryFormat,
-    QueryResult, ReceiptView, RpcError, ShieldedActionsView, SimulationResult, StateView,
-    StatementsView, Subject, SubmitOutcome, SubmitResponse, TransactionStatus, ValidatorsView,
-    WaitFor, WorkChallenge,
+    QueryResult, ReceiptView, RpcError, ShieldedActionsView, SimulationResult, SnapshotChunk,
+    SnapshotView, StateView, StatementsView, Subject, SubmitOutcome, SubmitResponse,
+    TransactionStatus, ValidatorsView, WaitFor, WorkChallenge,
 };
 use pyralog_primitives::action::{Key, Name, Value as ActionValue};
 use pyralog_primitives::chain_proof::ChainProof;
@@ -29,7 +29,9 @@ use super::context::RpcContext;
 use super::errors::stopping_error;
 use super::query::Query;
 use super::subscriptions::Topic;
-use super::{app_query, graphql, peers, puzzles, query, reads, submit, subscriptions, wait};
+use super::{
+    app_query, graphql, peers, puzzles, query, reads, snapshots, submit, subscriptions, wait,
+};
 
 type RpcResult<T> = Result<T, ErrorObjectOwned>;
 
@@ -166,6 +168,16 @@ impl PyralogServer for RpcHandler {
 
     async fn shielded_actions(&self, start: LeafIndex) -> RpcResult<ShieldedActionsView> {
         self.read_blocking(move |context| reads::shielded_actions(context, start))
+            .await
+    }
+
+    async fn snapshots(&self) -> RpcResult<Vec<SnapshotView>> {
+        self.read_blocking(|context| Ok(snapshots::list(context)))
+            .await
+    }
+
+    async fn snapshot_chunk(&self, height: Height, index: u32) -> RpcResult<SnapshotChunk> {
+        self.read_blocking(move |context| snapshots::chunk(context, height, index))
             .await
     }
 

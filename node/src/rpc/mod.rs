@@ -30,6 +30,7 @@ mod query;
 mod rate_limit;
 mod reads;
 mod server;
+mod snapshots;
 mod submit;
 mod subscriptions;
 mod unsent;

@@ -18,7 +18,7 @@ use super::addresses::client_prefix;
 const DEFAULT_PRICE: u32 = 1;
 
 /// Cost of other requests, relative to the cheapest read.
-pub(crate) const PRICES: [(&str, u32); 19] = [
+pub(crate) const PRICES: [(&str, u32); 21] = [
     ("pyralog_submitTransaction", 2),
     ("pyralog_submitTransactions", 64),
     ("pyralog_simulateTransaction", 5),
@@ -33,6 +33,8 @@ pub(crate) const PRICES: [(&str, u32); 19] = [
     ("pyralog_graphql", 20),
     ("pyralog_statements", 5),
     ("pyralog_shieldedActions", 20),
+    ("pyralog_snapshots", 5),
+    ("pyralog_snapshotChunk", 100),
     ("pyralog_executeSql", 50),
     ("pyralog_subscribeEvents", 20),
     ("pyralog_subscribeBlocks", 20),

@@ -92,11 +92,30 @@ async fn submit_to_pool(
     let source = caller
         .get::<Caller>()
         .map_or(Source::new(0), |caller| caller.source);
+    let traced = context.traces.as_ref().map(|traces| {
+        let ids = transactions
+            .iter()
+            .map(|transaction| traces.on_submit(transaction));
+        (traces, ids.collect::<Vec<_>>())
+    });
     let answers = context
         .pool
         .submit(source, transactions, ByteCount::new(bytes))
-        .await
-        .map_err(|QueueFull| busy_error(&context.metrics))?;
+        .await;
+    if let Some((traces, ids)) = traced {
+        for (index, id) in ids
+            .into_iter()
+            .enumerate()
+            .filter_map(|(index, id)| Some((index, id?)))
+        {
+            let answer = answers.as_ref().ok().and_then(|answers| answers.get(index));
+            traces.on_admission(
+                id,
+                matches!(answer, Some(SubmitResult::Accepted { is_new: true, .. })),
+            );
+        }
+    }
+    let answers = answers.map_err(|QueueFull| busy_error(&context.metrics))?;
     Ok(answers
         .into_iter()
         .map(|answer| to_rpc_result(context, answer))

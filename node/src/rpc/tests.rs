@@ -81,6 +81,8 @@ fn test_context() -> TestContext {
         is_disk_low: Arc::default(),
         syncing: Arc::default(),
         peers: None,
+        traces: None,
+        snapshots: None,
         queries: None,
         app: None,
         is_under_cometbft: false,

@@ -28,11 +28,12 @@ use super::addresses::AddressBudgets;
 
 /// Methods whose responses may be as long as `rpc.response_bytes_max`. Others may
 /// exceed [`COUNTED_BYTES_MIN`] too, and are counted once they are built.
-const LONG_RESPONSES: [&str; 10] = [
+const LONG_RESPONSES: [&str; 11] = [
     "pyralog_block",
     "pyralog_receipts",
     "pyralog_entries",
     "pyralog_shieldedActions",
+    "pyralog_snapshotChunk",
     "pyralog_prove",
     "pyralog_lightProof",
     "pyralog_abciQuery",

@@ -1,7 +1,8 @@
-//! Observability of a node: logs, metrics and health checks.
+//! Observability of a node: logs, metrics, traces and health checks.
 //!
-//! The three parts are independent: [`logs`] record events, one line each; [`metrics`]
-//! export counts and durations to Prometheus; [`health`] reports whether the node works,
+//! The parts are independent: [`logs`] record events, one line each; [`metrics`]
+//! export counts and durations to Prometheus; [`traces`] export single transactions and
+//! statements to OpenTelemetry; [`health`] reports whether the node works,
 //! for people, service managers and load balancers.
 //!
 //! This crate knows neither chain nor store. The node passes in what to show.
@@ -15,3 +16,4 @@
 pub mod health;
 pub mod logs;
 pub mod metrics;
+pub mod traces;

@@ -2,13 +2,8 @@
 
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
-use jsonrpsee::RpcModule;
-use jsonrpsee::core::client::ClientT;
 use jsonrpsee::http_client::HttpClient;
-use jsonrpsee::server::{Server, ServerHandle};
-use jsonrpsee::types::ErrorObjectOwned;
 use pyralog_api::{Hex, PyralogClient, RpcError, Subject, WaitFor};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::block::Header;
@@ -24,64 +19,11 @@ use pyralog_primitives::{Amount, DurationMs, Height, Nonce, Round, SignBytes, St
 use pyralog_testnet::{Account, eventually, program_path, with_test_timeout};
 use serde_json::{Value, json};
 
+use crate::malicious_proxy::MaliciousProxy;
 use crate::membership::{Node, address, consensus_key, genesis_document};
 
 /// The network unbonds in ten seconds, which a slow machine would exceed between two commands.
 const TRUST: &str = "--genesis net.toml --trusting-period 1h --max-age 1h";
-
-/// Changes the result of a method.
-type Tampering = Box<dyn Fn(&str, &mut Value) + Send>;
-
-/// Server that forwards requests to a node, and changes the results.
-struct MaliciousProxy {
-    url: String,
-    tampering: Arc<Mutex<Tampering>>,
-    _server: ServerHandle,
-}
-
-impl MaliciousProxy {
-    async fn start(node: &Node) -> Self {
-        let tampering: Arc<Mutex<Tampering>> = Arc::new(Mutex::new(Box::new(|_, _| ())));
-        let mut module = RpcModule::new((node.process.client(), Arc::clone(&tampering)));
-        for method in [
-            "pyralog_lightBlock",
-            "pyralog_lightProof",
-            "pyralog_block",
-            "pyralog_receipts",
-            "pyralog_submitTransaction",
-            "pyralog_waitTransaction",
-        ] {
-            let forward =
-                module.register_async_method(method, move |params, context, _| async move {
-                    let result = context
-                        .0
-                        .request(method, params.parse::<Vec<Value>>()?)
-                        .await;
-                    let mut result: Value =
-                        result.map_err(|error| RpcError::from_client_error(&error).unwrap())?;
-                    context.1.lock().unwrap()(method, &mut result);
-                    Ok::<_, ErrorObjectOwned>(result)
-                });
-            forward.unwrap();
-        }
-        let server = Server::builder().build("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", server.local_addr().unwrap());
-        Self {
-            url,
-            tampering,
-            _server: server.start(module),
-        }
-    }
-
-    /// Changes all results of one method from now on.
-    fn tamper(&self, method: &'static str, change: impl Fn(&mut Value) + Send + 'static) {
-        *self.tampering.lock().unwrap() = Box::new(move |called, result| {
-            if called == method {
-                change(result);
-            }
-        });
-    }
-}
 
 /// Process of `pyralog light serve`.
 struct Proxy(Child);
@@ -297,7 +239,10 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     for validator in 0..4 {
         nodes.push(Node::start(&document, Some(validator), &nodes, &[]).await);
     }
-    let (node, malicious) = (&nodes[0], MaliciousProxy::start(&nodes[0]).await);
+    let (node, malicious) = (
+        &nodes[0],
+        MaliciousProxy::start(nodes[0].process.client()).await,
+    );
     eventually("three blocks", async || {
         (node.height().await > 2).then_some(())
     })

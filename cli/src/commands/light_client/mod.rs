@@ -17,7 +17,8 @@ use pyralog_primitives::{DurationMs, Height, TimestampMs};
 use serde_json::json;
 use tokio::runtime;
 
-use self::verifier::{Verifier, options, state_at};
+pub(super) use self::verifier::Verifier;
+use self::verifier::{options, state_at};
 use super::json_file;
 use super::serve::stop_signal;
 use super::transactions::{send_each, simulated_failure};
@@ -72,7 +73,7 @@ pub(super) fn sync(args: &SyncOptions, context: &Context<'_>) -> Result<(), CliE
     )?)
 }
 
-fn warn_unconfirmed(args: &SyncOptions, verifier: &Verifier, context: &Context<'_>) {
+pub(super) fn warn_unconfirmed(args: &SyncOptions, verifier: &Verifier, context: &Context<'_>) {
     for (witness, result) in args.witnesses.iter().zip(verifier.confirmations()) {
         if let Err(error) = result {
             context.console.warn(format_args!(

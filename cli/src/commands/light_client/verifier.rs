@@ -39,7 +39,7 @@ const ATTACK_FILE: &str = "attack.json";
 /// Part of the default maximum age that allows for failed rounds and for clocks.
 const AGE_MARGIN: DurationMs = DurationMs::new(30_000);
 
-pub(super) struct Verifier {
+pub(in crate::commands) struct Verifier {
     client: LightClient<NodeProvider>,
     node: Arc<NodeClient>,
     genesis: Genesis,
@@ -97,7 +97,10 @@ fn require(is_true: bool, otherwise: &'static str) -> Result<(), LightClientErro
 }
 
 impl Verifier {
-    pub(super) fn open(args: &SyncOptions, context: &Context<'_>) -> Result<Self, CliError> {
+    pub(in crate::commands) fn open(
+        args: &SyncOptions,
+        context: &Context<'_>,
+    ) -> Result<Self, CliError> {
         let genesis = genesis::read(&args.trust.genesis, context.console)?;
         let (node, dir) = (
             Arc::new(context.node()?),
@@ -142,7 +145,7 @@ impl Verifier {
         &self.dir
     }
 
-    pub(super) fn genesis(&self) -> &Genesis {
+    pub(in crate::commands) fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 
@@ -192,7 +195,7 @@ impl Verifier {
     }
 
     /// Returns the latest block of the node.
-    pub(super) fn sync(&mut self) -> Result<LightBlock, CliError> {
+    pub(in crate::commands) fn sync(&mut self) -> Result<LightBlock, CliError> {
         let block = self.run(LightClient::sync)?;
         self.check_age(&block.header)?;
         Ok(block)
@@ -276,7 +279,10 @@ impl Verifier {
     }
 
     /// Returns a block; without a height, the latest.
-    pub(super) fn block(&mut self, height: Option<Height>) -> Result<BlockView, CliError> {
+    pub(in crate::commands) fn block(
+        &mut self,
+        height: Option<Height>,
+    ) -> Result<BlockView, CliError> {
         let height = match height {
             Some(height) => height,
             None => self.sync()?.header.height,

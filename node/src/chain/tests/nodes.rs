@@ -151,6 +151,8 @@ impl TestNetwork {
             syncing: Arc::default(),
             clock: Clock::start(),
             keep_blocks: None,
+            snapshots: None,
+            traces: None,
             stop: stopped,
         };
         let mut threads = parts.start_threads().unwrap();

@@ -210,6 +210,8 @@ impl FullNode {
             syncing: Arc::clone(&syncing),
             clock: Clock::start(),
             keep_blocks: None,
+            snapshots: None,
+            traces: None,
             stop: stopped,
         };
         let mut threads = parts.start_threads().unwrap();

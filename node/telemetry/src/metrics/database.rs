@@ -18,6 +18,7 @@ pub struct DatabaseMetrics {
     statement_duration: Family<KindLabel, Histogram>,
     returned_rows: Counter,
     commits: Counter,
+    deadlocks: Counter,
     large_reads: Counter,
     connections: IntGauge,
     transactions: IntGauge,
@@ -44,6 +45,10 @@ impl DatabaseMetrics {
         let mut counter = |name, help| register_metric(registry, name, help, Counter::default());
         let returned_rows = counter("pyralog_sql_returned_rows", "Rows sent to clients");
         let commits = counter("pyralog_sql_commits", "Committed transactions");
+        let deadlocks = counter(
+            "pyralog_sql_deadlocks",
+            "Statements that were aborted to resolve a deadlock",
+        );
         let large_reads = counter(
             "pyralog_sql_datafusion_queries",
             "Queries that DataFusion has run, because they read many rows",
@@ -54,6 +59,7 @@ impl DatabaseMetrics {
             statement_duration,
             returned_rows,
             commits,
+            deadlocks,
             large_reads,
             connections: gauge("pyralog_sql_sessions", "Sessions of clients"),
             transactions: gauge("pyralog_sql_open_transactions", "Sessions in a transaction"),
@@ -75,6 +81,10 @@ impl DatabaseMetrics {
     pub fn observe_statement(&self, kind: &'static str, outcome: &'static str, took: Duration) {
         let labels = StatementLabels { kind, outcome };
         self.statements.get_or_create(&labels).inc();
+        // A labeled series begins at 1, so an alert on its increase would miss the first deadlock.
+        if outcome == "deadlock" {
+            self.deadlocks.inc();
+        }
         let duration = self.statement_duration.get_or_create(&KindLabel { kind });
         duration.observe(took.as_secs_f64());
     }

@@ -132,6 +132,16 @@ export abstract class Methods {
         return this.call("pyralog_shieldedActions", [[t.LeafIndex, start]], t.ShieldedActionsView);
     }
 
+    /** Returns the snapshots that the node serves for state sync, newest first. */
+    snapshots(): Promise<t.SnapshotView[]> {
+        return this.call("pyralog_snapshots", [], c.list(t.SnapshotView));
+    }
+
+    /** Returns 1 MiB of a snapshot, or the rest of it. */
+    snapshotChunk(height: t.Height, index: number): Promise<Uint8Array> {
+        return this.call("pyralog_snapshotChunk", [[t.Height, height], [c.integer(32), index]], c.byteString(1048576));
+    }
+
     /** Returns the connected and the banned peers. */
     peers(): Promise<t.PeersView> {
         return this.call("pyralog_peers", [], t.PeersView);

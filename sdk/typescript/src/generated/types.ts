@@ -2467,6 +2467,18 @@ export const SimulationResult: c.Codec<SimulationResult> = c.struct({
     "failure": c.option(c.string),
 });
 
+/** Snapshot that a node serves for state sync. */
+export type SnapshotView = {
+    /** Height of its block. */
+    height: Height,
+    /** Size in bytes. */
+    size: ByteCount,
+};
+export const SnapshotView: c.Codec<SnapshotView> = c.struct({
+    "height": Height,
+    "size": ByteCount,
+});
+
 /** Key of the state. New variants are appended at the end. */
 export type StateKey = "chain" | {
     /** An account: an `AccountState`. */

@@ -995,6 +995,11 @@ SimulationResult: c.Codec[t.SimulationResult] = c.struct({
     "failure": c.option(c.string),
 })
 
+SnapshotView: c.Codec[t.SnapshotView] = c.struct({
+    "height": Height,
+    "size": ByteCount,
+})
+
 StateKey: c.Codec[t.StateKey] = c.variants({
     "chain": None,
     "account": c.struct({

@@ -113,6 +113,14 @@ class Methods(ABC):
         """Returns up to 256 shielded actions from an index on, for wallets to scan."""
         return self.call("pyralog_shieldedActions", [(codecs.LeafIndex, start)], codecs.ShieldedActionsView)
 
+    def snapshots(self) -> list[t.SnapshotView]:
+        """Returns the snapshots that the node serves for state sync, newest first."""
+        return self.call("pyralog_snapshots", [], c.sequence(codecs.SnapshotView))
+
+    def snapshot_chunk(self, height: t.Height, index: int) -> bytes:
+        """Returns 1 MiB of a snapshot, or the rest of it."""
+        return self.call("pyralog_snapshotChunk", [(codecs.Height, height), (c.integer(32), index)], c.byte_string(1048576))
+
     def peers(self) -> t.PeersView:
         """Returns the connected and the banned peers."""
         return self.call("pyralog_peers", [], codecs.PeersView)

@@ -2110,6 +2110,14 @@ class SimulationResult(TypedDict):
 
 
 @final
+class SnapshotView(TypedDict):
+    """Snapshot that a node serves for state sync."""
+
+    height: Height
+    size: ByteCount
+
+
+@final
 class StateKeyAccountFields(TypedDict):
     address: Address
 

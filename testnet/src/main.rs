@@ -16,8 +16,8 @@ use clap::{Parser, Subcommand};
 
 use crate::load::LoadArgs;
 use crate::net_commands::{
-    AttackArgs, CheckArgs, CommandError, DownArgs, LogsArgs, NodeAction, NodesArgs, StatusArgs,
-    UpArgs,
+    AttackArgs, ChaosArgs, CheckArgs, CommandError, DownArgs, LogsArgs, NodeAction, NodesArgs,
+    StatusArgs, UpArgs, UpgradeArgs,
 };
 use crate::sim::SimArgs;
 
@@ -106,6 +106,14 @@ Examples:
   pyralog-testnet check
   pyralog-testnet check --net big --seconds 120")]
     Check(CheckArgs),
+    /// Rehearse a rolling upgrade: restart each node with another program, and check the network after each
+    #[command(after_help = "\
+Stops at the first failure. To roll back, run it again with the old program.
+
+Examples:
+  pyralog-testnet up --program old/pyralog-node
+  pyralog-testnet upgrade new/pyralog-node")]
+    Upgrade(UpgradeArgs),
     /// Attack the nodes as a malicious peer and RPC client, and check the network
     #[command(after_help = "\
 Runs one attack after the other against all running nodes, from addresses of this
@@ -125,6 +133,19 @@ Examples:
   pyralog-testnet attack --only garbage --only oversize
   pyralog-testnet attack --connections 1000 --identities 50 --seconds 10")]
     Attack(AttackArgs),
+    /// Start a network or a cluster, inject random faults under load, and check invariants continuously
+    #[command(after_help = "\
+Each round injects up to three faults at once: of the links, of a process or its
+disk, and of a Byzantine node. Then it heals them, and waits for the recovery. The
+seed determines the faults, but not the timing. If a check fails, the exit code is 1,
+and logs and data are kept. The report is one HTML file.
+
+Examples:
+  pyralog-testnet chaos --seed 7
+  pyralog-testnet chaos --engine pos --seconds 600
+  pyralog-testnet chaos --cluster
+  pyralog-testnet chaos --soak --seconds 3600")]
+    Chaos(ChaosArgs),
     /// Print the log of a node
     #[command(after_help = "\
 Examples:
@@ -207,7 +228,9 @@ fn run(command: Command) -> Result<(), String> {
             net_commands::run(net_commands::control_nodes(NodeAction::Restart, args))
         }
         Command::Check(args) => net_commands::run(net_commands::check(args)),
+        Command::Upgrade(args) => net_commands::run(net_commands::upgrade(args)),
         Command::Attack(args) => net_commands::run(net_commands::attack(args)),
+        Command::Chaos(args) => net_commands::chaos::run(args),
         Command::Logs(args) => net_commands::run(net_commands::logs(args)),
         Command::Down(args) => net_commands::run(net_commands::down(args)),
     };

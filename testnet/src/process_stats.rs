@@ -27,8 +27,22 @@ fn ticks(stat: &str) -> Option<u64> {
 
 /// Returns the peak memory of a process.
 pub fn peak_memory(pid: u32) -> Option<ByteCount> {
+    memory(pid, "VmHWM:")
+}
+
+/// Returns the current memory of a process.
+pub fn resident_memory(pid: u32) -> Option<ByteCount> {
+    memory(pid, "VmRSS:")
+}
+
+/// Returns the number of open files and sockets of a process.
+pub fn open_file_count(pid: u32) -> Option<u64> {
+    Some(fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count() as u64)
+}
+
+fn memory(pid: u32, field: &str) -> Option<ByteCount> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
+    let line = status.lines().find(|line| line.starts_with(field))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     Some(ByteCount::new(kib * 1024))
 }

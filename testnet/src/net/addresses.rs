@@ -20,7 +20,19 @@ pub(crate) const METRICS_PORT: u16 = 26660;
 pub(crate) const SQL_PORT: u16 = 25432;
 /// Port at which the machines of a zone reach each other.
 pub(crate) const ZONE_PORT: u16 = 26659;
-const PORTS: [u16; 5] = [P2P_PORT, RPC_PORT, METRICS_PORT, SQL_PORT, ZONE_PORT];
+/// Port for the web console, if it is enabled.
+pub(crate) const CONSOLE_PORT: u16 = 1317;
+/// Port on which a node listens for peers behind a proxy, which has the usual port.
+pub(crate) const PROXIED_PORT: u16 = 26655;
+const PORTS: [u16; 7] = [
+    P2P_PORT,
+    RPC_PORT,
+    METRICS_PORT,
+    SQL_PORT,
+    ZONE_PORT,
+    CONSOLE_PORT,
+    PROXIED_PORT,
+];
 /// Number of possible subnets. 0 is excluded, because 127.0.0.1 is the default address of
 /// other programs.
 const SUBNET_COUNT: u8 = 254;

@@ -1,5 +1,6 @@
 //! Process control of nodes: kill, pause, resume, restart, stop.
 
+use std::path::Path;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -8,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::Net;
 use super::error::NetError;
 use super::names::NodeName;
+use super::node_arguments::path_to_text;
 use super::process::{ProcessId, ProcessState};
 
 /// Timeout for a node to stop. The node itself gives up after 30 seconds. Too low: it is
@@ -49,6 +51,17 @@ impl Net {
         self.restart_nodes(&all).await
     }
 
+    /// Selects the program with which nodes start from now on.
+    pub async fn set_program(&mut self, program: &Path) -> Result<(), NetError> {
+        let program = program
+            .canonicalize()
+            .map_err(NetError::io("find", program))?;
+        let _lock = self.directory.lock().await?;
+        self.reload()?;
+        self.record.program = path_to_text(&program)?.into();
+        self.save()
+    }
+
     async fn restart_nodes(&mut self, indexes: &[usize]) -> Result<(), NetError> {
         let _at_work = self.directory.lock().await?;
         self.reload()?;
@@ -70,6 +83,20 @@ impl Net {
         }
         drop(at_work);
         Ok(())
+    }
+
+    /// Kills all recorded processes, and removes the directory unless `keep` is set. For destructors.
+    pub(crate) fn kill_all(&self, keep: bool) {
+        let processes = self
+            .record
+            .nodes
+            .iter()
+            .filter_map(|node| node.process.as_ref());
+        let killed: Vec<_> = processes.map(ProcessId::kill).collect();
+        // Keep the record if a process could not be killed.
+        if !keep && killed.iter().all(Result::is_ok) {
+            let _ = self.directory.remove();
+        }
     }
 
     /// Sends a signal to a running or paused node, and waits for its effect.

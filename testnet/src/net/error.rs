@@ -29,6 +29,23 @@ pub enum NetError {
         /// Names of the existing networks.
         existing: Vec<String>,
     },
+    /// A chaos test has ended with an error.
+    #[error("{source}; the logs and data of the chaos test are in {}", directory.display())]
+    ChaosAborted {
+        /// Directory that was kept.
+        directory: PathBuf,
+        /// Cause.
+        source: Box<Self>,
+    },
+    /// pgbench cannot be started.
+    #[error("cannot start pgbench: {0}; install PostgreSQL's client programs")]
+    NoPgbench(#[source] io::Error),
+    /// pgbench has not created its tables in time.
+    #[error("pgbench cannot create its tables in the new cluster:\n{output}")]
+    PgbenchInitialization {
+        /// Output of the last attempt.
+        output: String,
+    },
     /// A network with this name exists already.
     #[error(
         "the network {net} already exists in {}; start its nodes with `restart all`, remove it \

@@ -27,6 +27,7 @@
 
 mod addresses;
 mod attack;
+pub mod chaos;
 mod check;
 mod control;
 mod directory;
@@ -69,6 +70,8 @@ use crate::process::admin_headers;
 pub struct Net {
     directory: NetDirectory,
     record: Record,
+    /// Set if the nodes log through pipes of this process.
+    has_piped_logs: bool,
 }
 
 impl Net {
@@ -87,7 +90,11 @@ impl Net {
             });
         }
         let record = Record::read(&path, name)?;
-        Ok(Self { directory, record })
+        Ok(Self {
+            directory,
+            record,
+            has_piped_logs: false,
+        })
     }
 
     /// Returns the name of the network.

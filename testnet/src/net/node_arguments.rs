@@ -8,7 +8,9 @@ use std::path::Path;
 
 use pyralog_genesis::{Consensus, ConsensusKind};
 
-use super::addresses::{METRICS_PORT, P2P_PORT, RPC_PORT, SQL_PORT, socket};
+use super::addresses::{
+    CONSOLE_PORT, METRICS_PORT, P2P_PORT, PROXIED_PORT, RPC_PORT, SQL_PORT, socket,
+};
 use super::directory::NetDirectory;
 use super::error::NetError;
 use super::names::{NodeName, Role};
@@ -80,14 +82,14 @@ pub(crate) fn arguments(
     let preferred = DEFAULT_SETTINGS.into_iter().chain(many);
     let preferred = preferred.filter(|(key, _)| !is_set(settings, key));
     let preferred = preferred.map(|(key, value)| format!("{key}={value}"));
-    let own = own_settings(nodes, at).into_iter();
+    let own = own_settings(nodes, at, options.is_supervised).into_iter();
     for setting in own.chain(preferred).chain(settings.iter().cloned()) {
         args.extend(["--set".to_owned(), setting]);
     }
     Ok(args)
 }
 
-fn is_set(settings: &[String], key: &str) -> bool {
+pub(crate) fn is_set(settings: &[String], key: &str) -> bool {
     let keys = settings
         .iter()
         .filter_map(|setting| setting.split_once('='));
@@ -95,15 +97,20 @@ fn is_set(settings: &[String], key: &str) -> bool {
 }
 
 /// Returns the settings that depend on the index of a node.
-fn own_settings(nodes: &[Node], at: usize) -> Vec<String> {
+fn own_settings(nodes: &[Node], at: usize, is_proxied: bool) -> Vec<String> {
+    let p2p_port = if is_proxied { PROXIED_PORT } else { P2P_PORT };
     let ip = nodes[at].ip;
     let mut settings = vec![
         format!("rpc.listen={}", socket(ip, RPC_PORT)),
         format!("metrics.listen={}", socket(ip, METRICS_PORT)),
         format!("database.listen={}", socket(ip, SQL_PORT)),
         "p2p.enabled=true".to_owned(),
-        format!("p2p.listen={}", socket(ip, P2P_PORT)),
+        format!("p2p.listen={}", socket(ip, p2p_port)),
+        format!("console.listen={}", socket(ip, CONSOLE_PORT)),
     ];
+    if is_proxied {
+        settings.push(format!("p2p.external_address={}", socket(ip, P2P_PORT)));
+    }
     let name = nodes[at].name;
     let known = nodes
         .iter()

@@ -31,7 +31,8 @@ pub(crate) fn signer_of(consensus: ConsensusKind, node: NodeName) -> Option<Node
 }
 
 /// Settings that the network assigns to each node.
-const ASSIGNED_SETTINGS: [&str; 7] = [
+const ASSIGNED_SETTINGS: [&str; 8] = [
+    "console.listen",
     "rpc.listen",
     "database.listen",
     "metrics.listen",
@@ -58,6 +59,8 @@ pub struct Options {
     pub settings: Vec<String>,
     /// Path of the node program; `None` for the one beside this program.
     pub program: Option<PathBuf>,
+    /// Set if the caller outlives the nodes: they connect through its proxies, and log through its pipes.
+    pub is_supervised: bool,
 }
 
 /// Error of invalid options.
@@ -97,6 +100,7 @@ impl Options {
             consensus: ConsensusKind::Tendermint,
             settings: Vec::new(),
             program: None,
+            is_supervised: false,
         }
     }
 

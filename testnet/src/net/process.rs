@@ -13,6 +13,7 @@ use std::ffi::OsStr;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -22,7 +23,8 @@ use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, PidfdFlags, Signal, WaitOptions, pidfd_open, pidfd_send_signal, waitpid,
+    Pid, PidfdFlags, Resource, Rlimit, Signal, WaitOptions, getrlimit, pidfd_open,
+    pidfd_send_signal, prlimit, waitpid,
 };
 use serde::{Deserialize, Serialize};
 
@@ -90,8 +92,29 @@ impl ProcessId {
         args: impl IntoIterator<Item = A>,
         output: &Path,
     ) -> io::Result<Self> {
-        let mark = output;
-        let output = File::options().create(true).append(true).open(output)?;
+        let file = File::options().create(true).append(true).open(output)?;
+        Self::spawn_with_output(program, args, output, file.into())
+    }
+
+    /// Like [`Self::spawn`], but a thread copies the output to the file, so that a limit of the process's file size
+    /// does not affect it. The process must not outlive this one.
+    pub(crate) fn spawn_piped<A: AsRef<OsStr>>(
+        program: &Path,
+        args: impl IntoIterator<Item = A>,
+        output: &Path,
+    ) -> io::Result<Self> {
+        let mut file = File::options().create(true).append(true).open(output)?;
+        let (mut reader, writer) = io::pipe()?;
+        std::thread::spawn(move || io::copy(&mut reader, &mut file));
+        Self::spawn_with_output(program, args, output, writer.into())
+    }
+
+    fn spawn_with_output<A: AsRef<OsStr>>(
+        program: &Path,
+        args: impl IntoIterator<Item = A>,
+        mark: &Path,
+        output: OwnedFd,
+    ) -> io::Result<Self> {
         let child = Command::new(program)
             .args(args)
             .env_clear()
@@ -206,6 +229,24 @@ impl ProcessId {
         match pidfd_send_signal(&handle, signal) {
             Err(Errno::SRCH) => Ok(false),
             sent => sent.map(|()| true).map_err(io::Error::from),
+        }
+    }
+
+    /// Makes writes of the process beyond a file size fail, or lifts that limit.
+    pub(crate) fn limit_file_size(&self, bytes_max: Option<u64>) -> io::Result<()> {
+        let inherited = getrlimit(Resource::Fsize);
+        let limit = Rlimit {
+            current: bytes_max.or(inherited.current),
+            ..inherited
+        };
+        match self.number() {
+            Some(pid) if self.state()? != ProcessState::Exited => {
+                match prlimit(Some(pid), Resource::Fsize, limit) {
+                    Ok(_) | Err(Errno::SRCH) => Ok(()),
+                    Err(error) => Err(error.into()),
+                }
+            }
+            _ => Ok(()),
         }
     }
 

@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -58,6 +58,16 @@ impl Node {
     /// Returns the RPC URL.
     pub(crate) fn url(&self) -> String {
         format!("http://{}", socket(self.ip, RPC_PORT))
+    }
+
+    /// Returns the address on which the node itself listens for peers, behind its proxy if it has one.
+    pub(crate) fn p2p_listen(&self) -> SocketAddrV4 {
+        let listen = self.args.iter().find_map(|arg| {
+            arg.strip_prefix("p2p.listen=")?
+                .parse::<SocketAddrV4>()
+                .ok()
+        });
+        SocketAddrV4::new(self.ip, listen.map_or(P2P_PORT, |listen| listen.port()))
     }
 
     /// Returns the peer address.

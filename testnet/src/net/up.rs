@@ -1,6 +1,7 @@
 //! Creation and start of a network.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -35,10 +36,7 @@ impl Net {
     /// processes are killed and the directory is removed.
     pub async fn up(options: &Options) -> Result<Self, NetError> {
         options.check()?;
-        let program = match &options.program {
-            Some(program) => absolute(program)?,
-            None => find_program()?,
-        };
+        let program = select_program(options)?;
         let base = BaseDirectory::resolve(options.base.as_deref())?;
         let lock = base.lock().await?;
         let mut beginning = PendingNet::new(prepare(options, &base, &program)?);
@@ -50,9 +48,19 @@ impl Net {
 
     /// Starts the process of a node that is not running, and records it.
     pub(crate) fn start(&mut self, index: usize) -> Result<(), NetError> {
+        self.start_with(index, &[])
+    }
+
+    /// Like [`Self::start`], with further arguments for this process only.
+    pub(crate) fn start_with(&mut self, index: usize, args: &[String]) -> Result<(), NetError> {
         let node = &self.record.nodes[index];
         let log = self.directory.log(node.name);
-        let started = ProcessId::spawn(&self.record.program, &node.args, &log);
+        let spawn = if self.has_piped_logs {
+            ProcessId::spawn_piped
+        } else {
+            ProcessId::spawn
+        };
+        let started = spawn(&self.record.program, node.args.iter().chain(args), &log);
         let started = started.map_err(NetError::io("start", &self.record.program))?;
         self.record.nodes[index].process = Some(started.clone());
         self.save().inspect_err(|_| {
@@ -139,18 +147,8 @@ impl PendingNet {
 
 impl Drop for PendingNet {
     fn drop(&mut self) {
-        let Some(net) = self.net.take() else {
-            return;
-        };
-        let processes = net
-            .record
-            .nodes
-            .iter()
-            .filter_map(|node| node.process.as_ref());
-        let killed: Vec<_> = processes.map(ProcessId::kill).collect();
-        // Keep the record if a process could not be killed.
-        if killed.iter().all(Result::is_ok) {
-            let _ = net.directory.remove();
+        if let Some(net) = self.net.take() {
+            net.kill_all(false);
         }
     }
 }
@@ -195,7 +193,11 @@ fn prepare(options: &Options, base: &BaseDirectory, program: &Path) -> Result<Ne
         // Leftovers are also removed when a network of this name is created again.
         let _ = staging.remove();
     })?;
-    Ok(Net { directory, record })
+    Ok(Net {
+        directory,
+        record,
+        has_piped_logs: options.is_supervised,
+    })
 }
 
 fn nodes(
@@ -233,7 +235,12 @@ fn write(record: &Record, directory: &NetDirectory, document: &str) -> Result<()
             .iter()
             .filter(|node| node.name.role() == Role::Validator);
         for zone in validators.collect::<Vec<_>>().chunks(ZONE_SIZE.into()) {
-            create_zone(zone, &record.program, directory)?;
+            create_cluster(
+                &record.program,
+                &directory.zone(zone[0].name),
+                zone.iter().map(|node| node.ip),
+                RPC_PORT,
+            )?;
         }
     }
     record.write(&directory.record())
@@ -262,22 +269,21 @@ fn write_home(record: &Record, node: &Node, directory: &NetDirectory) -> Result<
     Ok(())
 }
 
-/// Creates the cluster of a zone, with the command line that is beside the node program.
-fn create_zone(
-    zone: &[&Node],
+/// Creates the directories of a cluster, with the command line that is beside the node program.
+pub(crate) fn create_cluster(
     node_program: &Path,
-    directory: &NetDirectory,
+    directory: &Path,
+    members: impl Iterator<Item = Ipv4Addr>,
+    client_port: u16,
 ) -> Result<(), NetError> {
     let program = node_program.with_file_name("pyralog");
     let mut command = std::process::Command::new(&program);
-    command
-        .args(["cluster", "create"])
-        .arg(directory.zone(zone[0].name));
-    for node in zone {
+    command.args(["cluster", "create"]).arg(directory);
+    for ip in members {
         command.arg(format!(
             "--member={},{}",
-            socket(node.ip, RPC_PORT),
-            socket(node.ip, ZONE_PORT)
+            socket(ip, client_port),
+            socket(ip, ZONE_PORT)
         ));
     }
     let created = command.output().and_then(|output| {
@@ -285,7 +291,7 @@ fn create_zone(
             || std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned());
         output.status.success().then_some(()).ok_or_else(error)
     });
-    created.map_err(NetError::io("create a zone with", &program))
+    created.map_err(NetError::io("create a cluster with", &program))
 }
 
 /// Returns a subnet that neither another program nor another network uses. Stopped
@@ -300,6 +306,14 @@ fn free_subnet(options: &Options, base: &BaseDirectory) -> Result<Subnet, NetErr
     let count = u8::try_from(node_count).expect("the options were checked");
     let free = Subnet::free(&options.name, count, &taken, is_free);
     free.ok_or(NetError::NoFreeAddress { node_count })
+}
+
+/// Returns the node program of the options, or the default one.
+pub(crate) fn select_program(options: &Options) -> Result<PathBuf, NetError> {
+    options
+        .program
+        .as_deref()
+        .map_or_else(find_program, absolute)
 }
 
 /// Returns the node program beside this program, or else the one in `PATH`.

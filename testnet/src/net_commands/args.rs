@@ -81,6 +81,16 @@ pub(crate) struct CheckArgs {
     pub(crate) seconds: u64,
 }
 
+/// Arguments of `upgrade`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct UpgradeArgs {
+    #[command(flatten)]
+    pub(crate) check: CheckArgs,
+    /// Path of the new node program
+    #[arg(value_name = "PROGRAM")]
+    pub(crate) program: PathBuf,
+}
+
 /// Arguments of `attack`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct AttackArgs {
@@ -102,6 +112,39 @@ pub(crate) struct AttackArgs {
     /// Seed of the attackers' keys and addresses [default: random]
     #[arg(long)]
     pub(crate) seed: Option<u64>,
+}
+
+/// Arguments of `chaos`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct ChaosArgs {
+    /// Seed of the faults [default: random]
+    #[arg(long)]
+    pub(crate) seed: Option<u64>,
+    /// Consensus engine
+    #[arg(long, default_value = ConsensusKind::Tendermint.as_str(), value_parser = engine())]
+    pub(crate) engine: ConsensusKind,
+    /// Test a database cluster of three members under pgbench, instead of a network
+    #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak"])]
+    pub(crate) cluster: bool,
+    /// Time after which no further round starts, in seconds
+    #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub(crate) seconds: u64,
+    /// Run database, console, pruning and snapshots too; never restart the first node, and check that its memory, open
+    /// files and disk use level off. Needs an hour or more
+    #[arg(long)]
+    pub(crate) soak: bool,
+    /// Write the HTML report to this file [default: chaos-ENGINE-SEED.html]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) report: Option<PathBuf>,
+    /// Override a setting of every node, such as log.filter=debug; can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub(crate) set: Vec<String>,
+    /// Directory of networks, as for `up`
+    #[arg(long, value_name = "DIR")]
+    pub(crate) base: Option<PathBuf>,
+    /// Path of the node program, as for `up`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) program: Option<PathBuf>,
 }
 
 /// Arguments of `logs`.

@@ -5,6 +5,7 @@
 //! by then is removed; a running one stays as it is.
 
 mod args;
+pub(crate) mod chaos;
 mod watch;
 
 use std::io::{self, Write};
@@ -13,12 +14,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use pyralog_testnet::net::{
     Attack, AttackOutcome, Net, NetError, NetName, NodeName, Options, Strength,
 };
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use self::args::{ALL, NetworkArgs};
 pub(crate) use self::args::{
-    AttackArgs, CheckArgs, DownArgs, LogsArgs, NodesArgs, StatusArgs, UpArgs,
+    AttackArgs, ChaosArgs, CheckArgs, DownArgs, LogsArgs, NodesArgs, StatusArgs, UpArgs,
+    UpgradeArgs,
 };
 
 /// Interval at which a followed log is polled.
@@ -33,6 +35,9 @@ pub(crate) enum CommandError {
     /// A check of the network failed.
     #[error("a check of the network {0} failed; the report shows the reason")]
     CheckFailed(NetName),
+    /// A check of a chaos test failed.
+    #[error("the chaos test failed; its logs and data are in {}; delete that directory before you rerun the seed", .0.display())]
+    ChaosFailed(std::path::PathBuf),
     /// A signal interrupted the command.
     #[error("interrupted")]
     Interrupted,
@@ -45,7 +50,14 @@ pub(crate) enum CommandError {
 pub(crate) fn run<T>(
     verb: impl Future<Output = Result<T, CommandError>>,
 ) -> Result<T, CommandError> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
+    run_on(&Builder::new_current_thread().enable_all().build()?, verb)
+}
+
+/// Like [`run`], on a given runtime.
+fn run_on<T>(
+    runtime: &Runtime,
+    verb: impl Future<Output = Result<T, CommandError>>,
+) -> Result<T, CommandError> {
     runtime.block_on(async {
         let mut signals = Signals::new()?;
         tokio::select! {
@@ -186,6 +198,25 @@ pub(crate) async fn check(args: CheckArgs) -> Result<(), CommandError> {
     } else {
         Err(CommandError::CheckFailed(args.network.net))
     }
+}
+
+/// Restarts one node after the other with another program, full nodes first, and checks the network after each.
+pub(crate) async fn upgrade(
+    UpgradeArgs { check, program }: UpgradeArgs,
+) -> Result<(), CommandError> {
+    let mut net = Net::open(check.network.base.as_deref(), &check.network.net)?;
+    net.set_program(&program).await?;
+    let nodes: Vec<NodeName> = net.nodes().collect();
+    for node in nodes.iter().rev() {
+        net.restart(&node.to_string()).await?;
+        let report = net.check(Duration::from_secs(check.seconds)).await?;
+        if !report.has_passed() {
+            write_stdout(&format!("upgraded {node}, but a check failed:\n{report}"))?;
+            return Err(CommandError::CheckFailed(check.network.net));
+        }
+        write_stdout(&format!("upgraded {node}; all checks passed\n"))?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn attack(args: AttackArgs) -> Result<(), CommandError> {

@@ -1,4 +1,6 @@
 //! Tests of the command line of `pyralog-testnet`.
+//!
+//! Each test names its network differently: networks of one name compete for the same addresses.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -88,10 +90,18 @@ async fn commands_manage_a_network_from_start_to_removal() {
 async fn interrupted_start_leaves_no_files_or_processes() {
     with_test_timeout(async {
         let base = base();
-        let _end = KillOnDrop::of(&base, "testnet");
-        let record = base.path().join("testnet/net.toml");
+        let _end = KillOnDrop::of(&base, "interrupted");
+        let record = base.path().join("interrupted/net.toml");
         let program = program_path("pyralog-node");
-        let mut up = command(base.path(), &["up", "--program", program.to_str().unwrap()]);
+        let mut up = command(
+            base.path(),
+            &[
+                "up",
+                "--net=interrupted",
+                "--program",
+                program.to_str().unwrap(),
+            ],
+        );
         // In its own process group, so that Ctrl-C in the terminal does not stop the
         // nodes.
         let mut up = up.process_group(0).stdout(Stdio::null()).spawn().unwrap();
@@ -109,7 +119,7 @@ async fn interrupted_start_leaves_no_files_or_processes() {
             .unwrap();
         // If the command had finished before the signal, the network runs.
         if ended.success() {
-            stdout_of(base.path(), &["down"]).await;
+            stdout_of(base.path(), &["down", "--net=interrupted"]).await;
         }
         assert!(!record.exists());
         for pid in pids {
@@ -128,4 +138,41 @@ async fn unknown_network_is_an_error_that_suggests_up() {
     let failed = String::from_utf8_lossy(&ended.stderr);
     assert!(failed.contains("there is no network none"), "{failed}");
     assert!(failed.contains("start one with `up`"), "{failed}");
+}
+
+#[tokio::test]
+async fn upgrade_stops_at_a_program_that_fails_and_rolls_back() {
+    with_test_timeout(async {
+        let base = base();
+        let _end = KillOnDrop::of(&base, "upgrade");
+        let net = "--net=upgrade";
+        let (base, program) = (base.path(), program_path("pyralog-node"));
+        let program = program.to_str().unwrap();
+        let up = [
+            "up",
+            net,
+            "--engine=solo",
+            "-n1",
+            "--full-nodes=1",
+            "--program",
+            program,
+        ];
+        stdout_of(base, &up).await;
+        let failed = run(base, &["upgrade", net, "/bin/false"]).await;
+        assert!(
+            String::from_utf8_lossy(&failed.stderr).contains("full-0"),
+            "{failed:?}"
+        );
+        assert!(
+            stdout_of(base, &["check", net])
+                .await
+                .contains("1 of 2 nodes are running")
+        );
+        assert_eq!(
+            stdout_of(base, &["upgrade", net, program]).await,
+            "upgraded full-0; all checks passed\nupgraded validator-0; all checks passed\n"
+        );
+        stdout_of(base, &["down", net]).await;
+    })
+    .await;
 }

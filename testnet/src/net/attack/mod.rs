@@ -167,6 +167,15 @@ struct Targets {
 }
 
 impl Targets {
+    fn of(monitor: &NodeMonitor, strength: Strength) -> Self {
+        Self {
+            genesis: monitor.genesis(),
+            nodes: monitor.peer_addresses(),
+            rpc: monitor.rpc_addresses(),
+            strength,
+        }
+    }
+
     /// Returns an attacker with its own key, at the address of the attack.
     fn attacker(&self, attack: Attack, number: u32) -> Attacker {
         let key = self.derived(KEY_CONTEXT, attack, number);
@@ -257,6 +266,18 @@ impl AttackRun {
 }
 
 impl Net {
+    /// Runs an attack on all running nodes, without the checks after it.
+    pub(super) async fn attack_unchecked(&self, attack: Attack, seed: u64) -> Result<(), NetError> {
+        let monitor = NodeMonitor::start(self)?;
+        attacks::run(
+            attack,
+            &Targets::of(&monitor, Strength::full(seed)),
+            &monitor,
+        )
+        .await;
+        Ok(())
+    }
+
     /// Runs the attacks one after the other on all running nodes, and checks the nodes
     /// after each. The checks make payments from development accounts, which nothing else
     /// may use meanwhile. Reports each outcome when the attack is over.
@@ -267,12 +288,7 @@ impl Net {
         mut told: impl FnMut(&AttackOutcome),
     ) -> Result<AttackReport, NetError> {
         let watch = NodeMonitor::start(self)?;
-        let targets = Targets {
-            genesis: watch.genesis(),
-            nodes: watch.peer_addresses(),
-            rpc: watch.rpc_addresses(),
-            strength,
-        };
+        let targets = Targets::of(&watch, strength);
         let mut report = AttackReport::default();
         // Raft tolerates no malicious validator.
         let is_raft = self.consensus() == pyralog_genesis::ConsensusKind::Raft;

@@ -20,7 +20,7 @@ use super::report::{AttackOutcome, NodeMeasurement};
 use super::{Attack, AttackRun, ExpectedBans};
 use crate::Account;
 use crate::net::Net;
-use crate::net::addresses::{P2P_PORT, RPC_PORT};
+use crate::net::addresses::RPC_PORT;
 use crate::net::check::{AcknowledgedTransaction, CheckReport};
 use crate::net::error::NetError;
 use crate::net::names::{NodeName, Role};
@@ -425,7 +425,7 @@ impl MonitoredNode {
             .saturating_add(connections_per_address.saturating_mul(connection));
         Ok(Self {
             name: node.name,
-            at: SocketAddrV4::new(node.ip, P2P_PORT),
+            at: node.p2p_listen(),
             key: node.key,
             pid,
             client: client(node)?,
@@ -470,26 +470,18 @@ fn check_memory(seen: &[NodeMeasurement]) -> Result<(), String> {
 
 /// Returns the memory of a process; zero if it has exited.
 fn resident(pid: u32) -> ByteCount {
-    line_of_status(pid, "VmRSS:")
+    crate::process_stats::resident_memory(pid).unwrap_or_default()
 }
 
 /// Returns the peak memory since [`reset_peak`].
 fn peak(pid: u32) -> ByteCount {
-    line_of_status(pid, "VmHWM:")
+    crate::process_stats::peak_memory(pid).unwrap_or_default()
 }
 
 fn reset_peak(pid: u32) {
     // A system without this feature reports the peak of the whole lifetime, which is then
     // compared with the limit.
     let _ = fs::write(format!("/proc/{pid}/clear_refs"), "5");
-}
-
-fn line_of_status(pid: u32, name: &str) -> ByteCount {
-    let text = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix(name));
-    let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
-    let kib: u64 = kib.and_then(|kib| kib.trim().parse().ok()).unwrap_or(0);
-    ByteCount::new(kib.saturating_mul(1024))
 }
 
 #[cfg(test)]

@@ -62,6 +62,11 @@ impl CheckReport {
         &self.results
     }
 
+    /// Appends the results of another report.
+    pub(in crate::net) fn extend(&mut self, other: Self) {
+        self.results.extend(other.results);
+    }
+
     /// Adds the result of a check. Reports whether it passed.
     pub(in crate::net) fn push(
         &mut self,

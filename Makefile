@@ -30,6 +30,9 @@ MIRROR_MINUTES ?= 0
 # Number of one-minute runs of `make cluster`.
 CLUSTER_RUNS ?= 20
 
+# Number of two-minute runs of `make chaos` for each engine.
+CHAOS_SEEDS ?= 10
+
 # Seconds for which `make gossip` writes to three sites.
 GOSSIP_SECONDS ?= 3600
 
@@ -133,6 +136,12 @@ cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under fault
 		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
 	done
 
+.PHONY: chaos
+chaos: bootstrap ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (needs pgbench; four hours)
+	$(call say,Building the node and the programs for test networks)
+	@$(CARGO) build --locked -p pyralog-node -p pyralog -p pyralog-testnet
+	@scripts/chaos.sh "$(CARGO_TARGET_DIR)/debug/pyralog-testnet" "$(CARGO_TARGET_DIR)/chaos" $(CHAOS_SEEDS)
+
 .PHONY: gossip
 gossip: bootstrap ## simulate gossip replication, then write to three sites under faults for GOSSIP_SECONDS (an hour)
 	$(call say,Building the tests)
@@ -192,8 +201,17 @@ package: bootstrap ## build the release programs, and package them for Linux, De
 	@scripts/package.sh
 
 .PHONY: reproduce
-reproduce: bootstrap ## build the packages twice from nothing, and compare their checksums (hours)
+reproduce: bootstrap ## build the packages twice from scratch, and compare their checksums (hours)
 	@scripts/reproduce.sh
+
+.PHONY: container
+container: package ## build the container image, and run the tour of the README in it (needs podman)
+	@scripts/container.sh "$(CARGO_TARGET_DIR)/package"
+
+.PHONY: deny
+deny: ## check the dependencies for vulnerabilities, licenses and sources
+	@command -v cargo-deny >/dev/null || { printf '\n== Installing cargo-deny\n'; $(CARGO) install --locked cargo-deny; }
+	@cargo-deny --locked check
 
 .PHONY: fuzz
 fuzz: bootstrap ## fuzz every decoder for FUZZ_SECONDS each (60)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the packages of the current commit twice from nothing, in different directories, and compares their checksums.
+# Builds the packages of the current commit twice from scratch, in different directories, and compares their checksums.
 set -euo pipefail
 
 work=$(mktemp -d)

@@ -14,7 +14,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from urllib.parse import quote
 
-TREE_LINE = re.compile(r"(\d+)(\S+) v(\S+)[^|]*\|([^|]*)\|")
+TREE_LINE = re.compile(r"^(\d+)(\S+) v([^ |]+)[^|]*\|([^|]*)\|", re.MULTILINE)
 LOCK_ENTRY = re.compile(r'name = "(.+)"\nversion = "(.+)"\nsource = ".+"\nchecksum = "(.+)"')
 
 

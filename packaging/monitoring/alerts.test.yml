@@ -131,20 +131,18 @@ tests:
             exp_annotations: { summary: Writing a block takes more than 250 ms on average }
   - interval: 1m
     input_series:
-      - series: pyralog_sql_statements_total{job="pyralog",instance="faulty",outcome="deadlock"}
-        values: _x40 1x30
-      - series: up{job="pyralog",instance="faulty"}
-        values: 1x70
+      - series: pyralog_sql_deadlocks_total{job="pyralog",instance="faulty"}
+        values: 0x40 1x30
       # An old deadlock, on a node that Prometheus has only just found.
-      - series: pyralog_sql_statements_total{job="pyralog",instance="new",outcome="deadlock"}
+      - series: pyralog_sql_deadlocks_total{job="pyralog",instance="new"}
         values: _x40 1x30
-      - series: pyralog_sql_statements_total{job="pyralog",instance="healthy",outcome="ok"}
-        values: 0+5x70
+      - series: pyralog_sql_deadlocks_total{job="pyralog",instance="healthy"}
+        values: 0x70
     alert_rule_test:
       - eval_time: 55m
         alertname: PyralogSqlDeadlocks
         exp_alerts:
-          - exp_labels: { job: pyralog, instance: faulty, severity: warning, outcome: deadlock }
+          - exp_labels: { job: pyralog, instance: faulty, severity: warning }
             exp_annotations: { summary: SQL transactions have deadlocked }
   - interval: 1m
     input_series:
@@ -170,3 +168,15 @@ tests:
         exp_alerts:
           - exp_labels: { job: pyralog, instance: faulty, severity: warning }
             exp_annotations: { summary: The node has restarted several times within an hour }
+  - interval: 1m
+    input_series:
+      - series: pyralog_sql_unanchored_records{job="pyralog",instance="faulty"}
+        values: 0x9 1+3x60
+      - series: pyralog_sql_unanchored_records{job="pyralog",instance="healthy"}
+        values: 0x19 5x9 3x9 6x9 2x9 4x9
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: PyralogAnchoringStalled
+        exp_alerts:
+          - exp_labels: { job: pyralog, instance: faulty, severity: warning }
+            exp_annotations: { summary: New rows of the database cannot be proved }

@@ -53,11 +53,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: Writing a block takes more than 250 ms on average }
       - alert: PyralogSqlDeadlocks
-        # The series begins with the first deadlock, which `increase` does not see.
-        expr: >-
-          increase(pyralog_sql_statements_total{outcome="deadlock"}[30m]) > 0
-          or (pyralog_sql_statements_total{outcome="deadlock"} unless pyralog_sql_statements_total offset 30m)
-          and on (instance) (up offset 30m == 1)
+        expr: increase(pyralog_sql_deadlocks_total[30m]) > 0
         labels: { severity: warning }
         annotations: { summary: SQL transactions have deadlocked }
       - alert: PyralogSqlLockContention
@@ -65,6 +61,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: Many SQL sessions wait for locks }
+      - alert: PyralogAnchoringStalled
+        expr: pyralog_sql_unanchored_records > 0 and resets(pyralog_sql_unanchored_records[15m]) == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations: { summary: New rows of the database cannot be proved }
       - alert: PyralogCrashLooping
         expr: changes(process_start_time_seconds{job="pyralog"}[1h]) > 2
         labels: { severity: warning }

@@ -41,6 +41,10 @@ impl Storage for PartitionSnapshot {
         range: &KeyRange,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
+        // A point read uses Bloom filters; an iterator seeks in each memtable and level.
+        if let Some(key) = range.single_key() {
+            return self.get_entry(key, &mut |row| _ = visit(key, row));
+        }
         let ends = (
             range.start.as_slice(),
             range.end.as_slice(),

@@ -44,6 +44,11 @@ impl KeyRange {
             direction: Direction::Forward,
         }
     }
+
+    /// Returns the key of a range that can contain no other.
+    pub fn single_key(&self) -> Option<&[u8]> {
+        (self.end.strip_suffix(&[0]) == Some(&self.start)).then_some(&self.start)
+    }
 }
 
 /// Order in which to read keys.

@@ -108,10 +108,17 @@ pub(in crate::query) fn targets(
         Some(array) => any_prefixes(&prefix, array, order, evaluator)?,
     };
     let fixed_count = bounds.equal.len() + usize::from(bounds.any.is_some());
+    // No value of a bound is NULL, so the entry of a unique index has no suffix.
+    let is_unique_entry = matches!(
+        &scan.access,
+        Access::Index(index, _) if index.is_unique && fixed_count == index.columns.len()
+    );
     let mut targets = Vec::new();
     for prefix in prefixes {
         if is_row && fixed_count == columns.len() {
             targets.push(Target::Row(prefix.into_bytes()));
+        } else if is_unique_entry {
+            targets.push(Target::Entries(KeyRange::single(prefix.as_bytes())));
         } else if bounds.low.is_none() && bounds.high.is_none() {
             targets.push(to_target(prefix_range(prefix.as_bytes(), direction)?));
         } else if let Some(range) = limited_range(&prefix, bounds, order, direction, evaluator)? {

@@ -38,7 +38,7 @@ use crate::leader::{LeaderClient, LockRequest};
 use crate::locks::{LockMode, LockScope, LockTarget};
 use crate::monitor::{RunningStatement, excerpt};
 use crate::notifications::{ChannelCommand, Inbox, collect_notifications};
-use crate::settings::{SIGN_TREE_HEAD, SessionRole, SessionSettings};
+use crate::settings::{SIGN_TREE_HEAD, SessionRole, SessionSettings, Settings};
 use crate::statement::{Bound, Statement, StatementParts};
 use crate::transaction::Transaction;
 use crate::types::{columns, convert_parameters, convert_row, find_type, type_info};
@@ -58,6 +58,8 @@ const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 pub struct ClientSession {
     pub(crate) client: Client,
     pub(crate) settings: SessionSettings,
+    /// Settings that were last reported to the client.
+    reported_settings: Option<Settings>,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) statements: BTreeMap<Name, Statement>,
     pub(crate) cursors: BTreeMap<Name, DeclaredCursor>,
@@ -200,6 +202,7 @@ impl ClientSession {
                 account: None,
             },
             settings,
+            reported_settings: None,
             transaction: None,
             statements: BTreeMap::new(),
             cursors: BTreeMap::new(),
@@ -1229,6 +1232,15 @@ impl pyralog_wire::Session for ClientSession {
         self.settings.current.get(name)
     }
 
+    fn take_settings_changed(&mut self) -> bool {
+        let (reported, current) = (self.reported_settings.as_ref(), &self.settings.current);
+        let has_changed = !reported.is_some_and(|reported| reported.is_clone_of(current));
+        if has_changed {
+            self.reported_settings = Some(current.clone());
+        }
+        has_changed
+    }
+
     fn time_zone(&self) -> TimeZone {
         self.settings.current.time_zone.clone()
     }
@@ -1243,6 +1255,9 @@ impl pyralog_wire::Session for ClientSession {
     }
 
     fn take_events(&mut self) -> Vec<SessionEvent> {
+        if self.events.is_empty() {
+            return Vec::new();
+        }
         let least = self.settings.current.get("client_min_messages");
         let least = least.as_deref().unwrap_or_default();
         let mut events = std::mem::take(&mut self.events);

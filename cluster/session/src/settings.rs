@@ -323,6 +323,27 @@ impl Settings {
         })
     }
 
+    /// Reports whether both have the same values, without reading them. Equal values that were set
+    /// separately count as different.
+    pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
+        let Self {
+            values,
+            log_min_duration,
+            signed_tree_head,
+            login_role,
+            session_role,
+            role,
+            // These follow from the others.
+            time_zone: _,
+            search_path: _,
+        } = self;
+        Arc::ptr_eq(values, &other.values)
+            && Arc::ptr_eq(log_min_duration, &other.log_min_duration)
+            && Arc::ptr_eq(signed_tree_head, &other.signed_tree_head)
+            && (login_role, session_role, role)
+                == (&other.login_role, &other.session_role, &other.role)
+    }
+
     /// Returns the names and values of all settings.
     pub(crate) fn all(&self) -> Vec<(&'static str, String)> {
         let names = KNOWN.iter().map(|(name, ..)| *name);
@@ -686,6 +707,25 @@ mod tests {
     fn settings_of(name: &str) -> SessionSettings {
         let role = Role::new(ObjectId::FIRST_USER, Name::new(name).unwrap());
         SessionSettings::new(SessionRole::from(&role), None)
+    }
+
+    #[test]
+    fn changed_settings_are_no_clone_of_the_reported_ones() {
+        let mut settings = settings_of("alice");
+        for zone in ["Europe/Paris", "UTC"] {
+            let reported = settings.current.clone();
+            assert!(reported.is_clone_of(&settings.current));
+            settings
+                .set("TimeZone", Some(zone), false, &Catalog::new())
+                .unwrap();
+            assert!(!reported.is_clone_of(&settings.current));
+        }
+        let reported = settings.current.clone();
+        settings.set_signed_tree_head("00".to_owned());
+        assert!(!reported.is_clone_of(&settings.current));
+        let reported = settings.current.clone();
+        settings.current.role = Some(reported.login_role.clone());
+        assert!(!reported.is_clone_of(&settings.current));
     }
 
     #[test]

@@ -235,6 +235,9 @@ impl<'stream, S: Session> Connection<'stream, S> {
 
     /// Adds the settings that changed since the client was told.
     fn put_settings(&mut self) -> Result<(), Failure> {
+        if !self.session.take_settings_changed() {
+            return Ok(());
+        }
         for (name, reported) in REPORTED_SETTINGS.iter().zip(&mut self.reported) {
             let value = self.session.setting(name);
             if value.as_deref() != reported.as_deref()

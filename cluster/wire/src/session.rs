@@ -154,6 +154,11 @@ pub trait Session: Send + 'static {
     /// Clients are told when one of [`REPORTED_SETTINGS`] changes, also by a rollback.
     fn setting(&self, name: &str) -> Option<Cow<'_, str>>;
 
+    /// Reports whether a setting may have changed since the last call. The first call returns `true`.
+    fn take_settings_changed(&mut self) -> bool {
+        true
+    }
+
     /// Returns the time zone of texts.
     fn time_zone(&self) -> TimeZone {
         TimeZone::UTC

@@ -13,6 +13,8 @@ use pyralog_primitives::{
 };
 use pyralog_sql::shared::Outcome;
 
+use crate::overlay::encode_exact;
+
 const ACCOUNT: Name = Name::from_static("account");
 const AMOUNT: Name = Name::from_static("amount");
 const AUCTION: Name = Name::from_static("auction");
@@ -240,7 +242,6 @@ fn event(name: Name, attributes: Vec<Attribute>) -> Event {
 }
 
 fn attribute(name: Name, value: &impl BorshSerialize) -> Attribute {
-    let value = borsh::to_vec(value).expect("memory accepts every byte");
-    let value = Bytes::new(value).expect("an attribute has room for a key");
+    let value = Bytes::new(encode_exact(value)).expect("an attribute has room for a key");
     Attribute { name, value }
 }

@@ -368,6 +368,14 @@ impl<R: StateReader> Application for Ledger<R> {
         is_checked: IsChecked<'_>,
     ) -> Result<BlockId, CheckError<R::Error>> {
         let id = block.id();
+        // The same allocation has the same body, so its transactions need no hashing again.
+        if self
+            .forks
+            .block(&id)
+            .is_some_and(|known| Arc::ptr_eq(known, &block))
+        {
+            return Ok(id);
+        }
         let facts: Vec<TransactionMetadata> = block
             .transactions
             .iter()

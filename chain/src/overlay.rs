@@ -1,5 +1,6 @@
 //! State overlay: the uncommitted changes of a block over a read-only state.
 
+use borsh::BorshSerialize;
 use pyralog_primitives::Address;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{AccountState, RowRange, StateKey, VisitRow};
@@ -136,7 +137,8 @@ impl<R: StateReader> Overlay<R> {
     }
 
     pub(crate) fn put(&mut self, key: StateKey, value: &impl Canonical) {
-        let value = StateValue::new(value.encode()).expect("values of the state are within bounds");
+        let value = StateValue::new(encode_exact(value));
+        let value = value.expect("values of the state are within bounds");
         self.set(key, Some(value));
     }
 
@@ -172,4 +174,13 @@ impl<R: StateReader> Overlay<R> {
     pub(crate) fn into_writes(self) -> WriteSet {
         self.writes
     }
+}
+
+/// Encodes a value without spare capacity. `borsh::to_vec` allocates at least 1 KiB, and a transfer keeps five
+/// short values in memory until its block is durable.
+pub(crate) fn encode_exact(value: &impl BorshSerialize) -> Vec<u8> {
+    let length = borsh::object_length(value).expect("lengths are within u32");
+    let mut bytes = Vec::with_capacity(length);
+    borsh::to_writer(&mut bytes, value).expect("memory accepts every byte");
+    bytes
 }

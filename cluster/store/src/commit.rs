@@ -27,6 +27,10 @@ use crate::state_cache::Lookup;
 use crate::state_row::{StateRow, write_state_row};
 use crate::term::terms_of;
 
+/// Approximate size of all rows of a transfer. Too low: the write batch is copied while it grows.
+/// Too high: unused memory.
+const BATCH_BYTES_PER_TRANSFER: usize = 1_024;
+
 impl Store {
     /// Commits a block with all its changes durably and atomically.
     ///
@@ -60,7 +64,8 @@ impl Store {
         head: Head,
     ) -> Result<Batch<'_>, CommitError> {
         let height = head.height;
-        let mut batch = self.database.engine.batch();
+        let bytes = commit.block.transactions.len() * BATCH_BYTES_PER_TRANSFER;
+        let mut batch = self.database.engine.batch_with_capacity(bytes);
         batch
             .put_canonical::<Blocks, _>(&height, &commit.block)
             .map_err(too_long::<Block>(families::BLOCKS))?;

@@ -7,7 +7,7 @@
 //! - a cached value is the one that the last commit wrote. A value read while a commit
 //!   changed rows of the same shard is not cached, because it may be stale;
 //! - the cache has at most [`ROW_COUNT_MAX`] rows, with keys of at most [`ROW_BYTES_MAX`]
-//!   and values of at most [`VALUE_BYTES_MAX`] bytes: some 16 MiB in all.
+//!   and values of at most [`VALUE_BYTES_MAX`] bytes: some 64 MiB in all.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ use pyralog_primitives::write_set::StateValue;
 
 /// Maximum number of cached rows. Too low: busy accounts are read from the engine. Each
 /// row takes some 250 bytes.
-pub(crate) const ROW_COUNT_MAX: usize = 65_536;
+pub(crate) const ROW_COUNT_MAX: usize = 262_144;
 /// Maximum length of a cached value; longer ones are read from the engine each time.
 /// Lower than an account: the cache is useless. Too high: a few values take the memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 128;

@@ -32,7 +32,7 @@ use crate::abci::{self, CometBft};
 use crate::chain::{
     AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
     GuardedKey, Miner, NodeSigner, SnapshotWriter, ValidatorKey, open_consensus_data,
-    proposal_delay,
+    proposal_delay, verifier_timeout,
 };
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
@@ -377,6 +377,7 @@ impl SharedHandles {
             is_takeover,
             skipped_upgrade: network.skipped_upgrade,
             proposal_delay: proposal_delay(&consensus),
+            verifier_timeout: verifier_timeout(&consensus),
             pool: self.pool.clone(),
             feed: Arc::clone(&self.feed),
             metrics: Arc::clone(&self.metrics),

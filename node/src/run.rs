@@ -32,8 +32,8 @@ use crate::ticker::log_chain_status;
 const STANDBY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Number of threads for peer connections. They are separate from those of RPC, so that
-/// RPC load does not delay votes.
-const P2P_THREAD_COUNT: usize = 2;
+/// RPC load does not delay votes. A second thread doubles the wake-ups for each message.
+const P2P_THREAD_COUNT: usize = 1;
 
 /// Executes the command line; returns when the node has stopped.
 pub fn run(args: &Args) -> Result<(), NodeError> {

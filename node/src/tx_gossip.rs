@@ -124,8 +124,8 @@ async fn submit(pool: PoolHandle, submission: Submission) -> SubmittedBatch {
         from,
         batch,
         transactions,
+        ids,
     } = submission;
-    let ids = transactions.iter().map(|one| one.signed_id().into());
     let ids: Vec<(BatchIndex, ShortId)> = BatchIndex::all().zip(ids).collect();
     let bytes = transactions.iter().map(Transaction::encoded_bytes);
     let bytes = ByteCount::new(bytes.map(ByteCount::get).sum());

@@ -2,8 +2,9 @@
 //! and each signature verified only once.
 //!
 //! Invariants:
-//! - sources do not delay each other: a round takes one transaction from each non-empty
-//!   queue, and the size of one queue does not limit another;
+//! - no source starves another: peers take turns, clients take turns, and the size of one
+//!   queue does not limit another. If both kinds wait, peers get [`PEER_WEIGHT`] places
+//!   for each place of a client;
 //! - a source that sends forged signatures cannot suppress an honest source's transaction
 //!   by submitting it first: further sources of a queued transaction are recorded, and
 //!   the transaction is verified for them if the first source turns out to send
@@ -31,7 +32,8 @@ use super::rules::AdmissionRules;
 use super::{Accounts, Admitted};
 
 pub use self::source_queues::{
-    OTHER_SOURCE_COUNT_MAX, PROOF_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX,
+    OTHER_SOURCE_COUNT_MAX, PEER_BYTES_MAX, PEER_WEIGHT, PROOF_COUNT_MAX, SOURCE_BYTES_MAX,
+    SOURCE_COUNT_MAX,
 };
 
 /// Maximum number of cached signature results, valid or forged. Each takes about 150
@@ -49,9 +51,22 @@ pub const SUSPECT_COUNT_MAX: usize = 4_096;
 pub struct Source(u64);
 
 impl Source {
-    /// Creates the source with this number.
+    /// Bit that marks a peer.
+    const PEER_BIT: u64 = 1 << 63;
+
+    /// Creates the source with this number. Numbers below 2⁶³ are clients.
     pub const fn new(raw: u64) -> Self {
         Self(raw)
+    }
+
+    /// Creates the source of a peer; the highest bit of the number is ignored.
+    pub const fn peer(number: u64) -> Self {
+        Self(number | Self::PEER_BIT)
+    }
+
+    /// Reports whether the source is a peer.
+    pub const fn is_peer(self) -> bool {
+        self.0 & Self::PEER_BIT != 0
     }
 
     /// Returns the raw number.

@@ -61,8 +61,8 @@ use crate::shielded::ShieldedPool;
 
 pub use admission::{
     AccountReadError, AdmissionOutcome, AdmissionQueue, AdmissionResult, OTHER_SOURCE_COUNT_MAX,
-    PROOF_COUNT_MAX, SIGNATURE_CACHE_COUNT_MAX, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX,
-    SUSPECT_COUNT_MAX, Source, Submission,
+    PEER_BYTES_MAX, PEER_WEIGHT, PROOF_COUNT_MAX, SIGNATURE_CACHE_COUNT_MAX, SOURCE_BYTES_MAX,
+    SOURCE_COUNT_MAX, SUSPECT_COUNT_MAX, Source, Submission,
 };
 pub use admit::Admitted;
 pub use after_block::{Included, NewTip, ReorgResult};
@@ -71,7 +71,7 @@ pub use candidates::{BlockSpace, Candidates, SKIPPED_SENDER_COUNT_MAX};
 pub use expiring_cache::RETENTION_PERIOD;
 pub use pool::{Limits, LimitsError, Mempool};
 pub use pool_transaction::{
-    ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction, WeakPoolTransaction,
+    ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction, WeakPoolTransaction, signed_id,
 };
 pub use priority::{Priority, work_puzzle};
 pub use rejection::Rejection;

@@ -98,10 +98,10 @@ pub struct Mempool {
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
-    pub(super) senders: BTreeMap<Address, Queue>,
+    pub(super) senders: Lookup<Address, Queue>,
     ids: Lookup<IdKey, (Address, Nonce)>,
-    /// Positions by id of body and signature, as listed in blocks.
-    signed_ids: Lookup<IdKey, (Address, Nonce)>,
+    /// Transactions by id of body and signature, as listed in blocks.
+    signed_ids: Lookup<IdKey, PoolTransaction>,
     /// Positions by the last height at which the transaction is valid.
     expiry: BTreeMap<(Height, Arrival), (Address, Nonce)>,
     pub(super) shielded: ShieldedIndex,
@@ -141,7 +141,7 @@ impl Mempool {
             rate_limit: None,
             limits,
             height,
-            senders: BTreeMap::new(),
+            senders: Lookup::new(),
             ids: Lookup::new(),
             signed_ids: Lookup::new(),
             expiry: BTreeMap::new(),
@@ -204,8 +204,7 @@ impl Mempool {
 
     /// Returns the pending transaction with this id and signature.
     pub fn get_signed(&self, id: &SignedTransactionId) -> Option<&PoolTransaction> {
-        let (sender, nonce) = self.signed_ids.get(&(*id).into())?;
-        Some(&self.senders.get(sender)?.get(*nonce)?.transaction)
+        self.signed_ids.get(&(*id).into())
     }
 
     /// Returns a transaction and its sender's following ones, as far as blocks could
@@ -272,7 +271,10 @@ impl Mempool {
 
     /// Iterates over all pending transactions, by sender, then by nonce.
     pub fn pending(&self) -> impl Iterator<Item = &PoolTransaction> {
-        let entries = self.senders.values().flat_map(Queue::entries);
+        let mut positions: Vec<_> = self.expiry.values().collect();
+        positions.sort_unstable();
+        let entries = positions.into_iter();
+        let entries = entries.filter_map(|(sender, nonce)| self.senders.get(sender)?.get(*nonce));
         entries.map(|entry| &entry.transaction)
     }
 
@@ -284,14 +286,13 @@ impl Mempool {
         self.weight += checked.weight().get();
         self.ids.insert(checked.id().into(), (sender, nonce));
         let signed_id = checked.signed_id();
-        self.signed_ids.insert(signed_id.into(), (sender, nonce));
+        self.signed_ids.insert(signed_id.into(), checked.clone());
         let last = (checked.body().valid_until, entry.arrival);
         self.expiry.insert(last, (sender, nonce));
         self.shielded.insert(checked.body(), (sender, nonce));
         let queue = self
             .senders
-            .entry(sender)
-            .or_insert_with(|| Queue::new(account));
+            .get_or_insert_with(sender, || Queue::new(account));
         queue.insert(entry);
         refresh(&mut self.indexes, sender, queue);
     }

@@ -220,7 +220,7 @@ fn encoded_body(message: &SignBytes) -> &[u8] {
 }
 
 /// Computes [`Transaction::signed_id`] from a known id.
-fn signed_id(id: TransactionId, signature: &Signature) -> SignedTransactionId {
+pub fn signed_id(id: TransactionId, signature: &Signature) -> SignedTransactionId {
     let mut hasher = Domain::SignedTransaction.hasher();
     hasher
         .update(id.get().as_bytes())

@@ -86,7 +86,8 @@ impl Queue {
     pub(super) fn new(account: AccountState) -> Self {
         Self {
             account,
-            entries: Vec::new(),
+            // Most senders have one pending transaction.
+            entries: Vec::with_capacity(1),
             index_data: IndexData::default(),
         }
     }

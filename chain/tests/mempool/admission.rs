@@ -3,7 +3,8 @@
 
 use pyralog_chain::mempool::{
     AdmissionOutcome, AdmissionQueue, AdmissionResult, Batch, Mempool, OTHER_SOURCE_COUNT_MAX,
-    PoolTransaction, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX, Source, Status, Submission,
+    PEER_BYTES_MAX, PEER_WEIGHT, PoolTransaction, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX, Source,
+    Status, Submission,
 };
 use pyralog_primitives::transaction::{Transaction, TransactionError};
 use pyralog_primitives::{PublicKey, SecretKey, Signature, TimestampMs, WeakKey};
@@ -338,6 +339,54 @@ fn queue_limit_includes_batches_in_flight() {
         node.submit(1, after.transaction()),
         Submission::Queued { id }
     );
+}
+
+#[test]
+fn peer_has_a_larger_queue() {
+    let mut node = Node::new(0);
+    let is_queued = |nonce: &u64| {
+        let transaction = draft(1, *nonce).transaction();
+        node.admission
+            .submit(NOW, Source::peer(1), transaction, &node.pool)
+            != Submission::Busy
+    };
+    let count = (0..1_000_000).take_while(is_queued).count() as u64;
+    let weight = draft(1, 0).pool_transaction().weight().get();
+    assert_eq!(count, PEER_BYTES_MAX.get() / weight);
+}
+
+#[test]
+fn peers_and_clients_share_a_batch_by_weight() {
+    let mut node = Node::new(0);
+    let sources = [
+        Source::peer(1),
+        Source::peer(2),
+        Source::new(1),
+        Source::new(2),
+    ];
+    for (number, source) in (0..).zip(sources) {
+        for nonce in 0..20 {
+            let submission = node
+                .admission
+                .submit(NOW, source, signed(number, nonce), &node.pool);
+            assert!(matches!(submission, Submission::Queued { .. }));
+        }
+    }
+    let mut shares = |count_max| {
+        let outcomes = node.process_batch(count_max);
+        sources.map(|source| {
+            outcomes
+                .iter()
+                .filter(|outcome| outcome.source == source)
+                .count()
+        })
+    };
+    assert_eq!(
+        shares(2 * (PEER_WEIGHT + 1)),
+        [PEER_WEIGHT, PEER_WEIGHT, 1, 1]
+    );
+    // Clients take the rest of a batch once the peers have nothing queued.
+    assert_eq!(shares(1_000), [20 - PEER_WEIGHT, 20 - PEER_WEIGHT, 19, 19]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! The mempool of `CometBFT` only gossips them.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use pyralog_abci::proto::response_offer_snapshot::Result as OfferResult;
 use pyralog_abci::proto::response_verify_vote_extension::VerifyStatus;
@@ -158,7 +159,7 @@ impl AbciThread {
             .iter()
             .map_while(|bytes| Transaction::decode(bytes.as_ref()).ok());
         let ids: Vec<_> = decoded.map(|transaction| transaction.signed_id()).collect();
-        let found = self.pool.find(ids.clone()).await;
+        let found = self.pool.find(ids.clone(), Duration::ZERO).await;
         let verified = ids
             .into_iter()
             .zip(found)

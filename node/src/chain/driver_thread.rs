@@ -43,6 +43,7 @@ pub(crate) struct DriverThread<E, S, D, N> {
     /// `None` for a node without peers.
     pub(crate) network: Option<Channels<N>>,
     pub(super) proposal_delay: ProposalDelay,
+    pub(super) verifier_timeout: Duration,
     pub(super) block_server: BlockServer,
     pub(super) miner: Option<Arc<Miner>>,
     pub(super) feed: Arc<Feed>,
@@ -187,8 +188,9 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                     transactions,
                 } => {
                     let (pool, events) = (self.pool.clone(), self.events.clone());
+                    let timeout = self.verifier_timeout;
                     tokio::spawn(async move {
-                        let transactions = pool.find(transactions).await;
+                        let transactions = pool.find(transactions, timeout).await;
                         let event = Event::MempoolSearched {
                             block,
                             transactions,

@@ -92,7 +92,7 @@ pub(crate) use consensus_data::{ConsensusData, open_consensus_data, retire_guard
 pub(crate) use feed::{ChainHead, Feed};
 pub use halt::Halt;
 pub(crate) use miner::{Miner, MinerSettings};
-pub(crate) use proposal_delay::proposal_delay;
+pub(crate) use proposal_delay::{proposal_delay, verifier_timeout};
 pub(crate) use signer::{GuardedKey, NodeSigner, ValidatorKey};
 pub(crate) use snapshot_writer::SnapshotWriter;
 
@@ -140,6 +140,8 @@ pub(crate) struct ChainComponents<E, S, D, N> {
     pub(crate) skipped_upgrade: Option<Height>,
     /// Time that a block waits for more transactions.
     pub(crate) proposal_delay: Duration,
+    /// See [`verifier_timeout`].
+    pub(crate) verifier_timeout: Duration,
     pub(crate) pool: PoolHandle,
     pub(crate) feed: Arc<Feed>,
     pub(crate) metrics: Arc<Metrics>,
@@ -222,6 +224,7 @@ where
             startup_commands: first,
             network: self.network,
             proposal_delay: ProposalDelay::new(self.proposal_delay),
+            verifier_timeout: self.verifier_timeout,
             block_server,
             miner: self.miner.clone(),
             feed: self.feed,

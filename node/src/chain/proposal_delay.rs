@@ -17,6 +17,9 @@ use pyralog_primitives::vote::Evidence;
 /// Default delay. Too low: at a tenth of the maximum load, votes are most of the traffic.
 /// Too high: transactions wait for it.
 const DELAY: Duration = Duration::from_millis(60);
+/// Default of [`verifier_timeout`]. Too low: the execution thread verifies the same transactions
+/// again. Too high: a flood of transactions delays votes.
+const VERIFIER_TIMEOUT: Duration = Duration::from_millis(200);
 /// Divisor of the proposal timeout that limits the delay, so that networks with short
 /// rounds lose no round.
 const TIMEOUT_DIVISOR: u32 = 4;
@@ -70,19 +73,28 @@ impl ProposalDelay {
 
 /// Returns the delay for a network. A single validator has a separate block interval.
 pub(crate) fn proposal_delay(consensus: &Consensus) -> Duration {
+    limit_delay(DELAY, consensus)
+}
+
+/// Returns the maximum time for which a received proposal waits for the verifier thread.
+pub(crate) fn verifier_timeout(consensus: &Consensus) -> Duration {
+    limit_delay(VERIFIER_TIMEOUT, consensus)
+}
+
+fn limit_delay(delay: Duration, consensus: &Consensus) -> Duration {
     match consensus {
         Consensus::Solo(_) => Duration::ZERO,
         Consensus::Raft(timing) => {
-            DELAY.min(Duration::from_millis(timing.election_timeout.get()) / TIMEOUT_DIVISOR)
+            delay.min(Duration::from_millis(timing.election_timeout.get()) / TIMEOUT_DIVISOR)
         }
         // These have no proposals, but governance may change the consensus.
         Consensus::Pow { .. }
         | Consensus::Pos { .. }
         | Consensus::PowPos { .. }
-        | Consensus::PosPowFallback { .. } => DELAY,
+        | Consensus::PosPowFallback { .. } => delay,
         Consensus::Pbft(timing) | Consensus::Tendermint(timing) | Consensus::Zoned(timing) => {
             let timeout = Duration::from_millis(timing.timeout_propose.get());
-            DELAY.min(timeout / TIMEOUT_DIVISOR)
+            delay.min(timeout / TIMEOUT_DIVISOR)
         }
     }
 }

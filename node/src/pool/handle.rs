@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use pyralog_chain::mempool::{
     BlockSpace, EvictionReason, PoolTransaction, Rejection, Source, Status,
@@ -11,8 +12,8 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, Amount, ByteCount, Nonce, SignedTransactionId, TransactionId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+use super::SUBMITTED_BYTES_MAX;
 use super::thread::MempoolUpdate;
-use super::{SUBMITTED_BYTES_MAX, is_peer};
 
 /// Requests of clients and peers.
 pub(super) enum ClientRequest {
@@ -46,6 +47,7 @@ pub(super) enum ChainRequest {
     },
     Find {
         transactions: Vec<SignedTransactionId>,
+        timeout: Duration,
         reply: oneshot::Sender<Vec<Option<FoundTransaction>>>,
     },
     Update(MempoolUpdate),
@@ -173,7 +175,7 @@ impl PoolHandle {
 
     /// Returns the byte budget of a source. Clients and peers have separate budgets.
     fn byte_budget(&self, source: Source) -> &Arc<Semaphore> {
-        &self.byte_budgets[usize::from(is_peer(source))]
+        &self.byte_budgets[usize::from(source.is_peer())]
     }
 
     /// Returns the status of a transaction, or `None` if the mempool has stopped.
@@ -221,15 +223,18 @@ impl PoolHandle {
         candidates.await.unwrap_or_default()
     }
 
-    /// Finds transactions that are pending or wait for verification.
+    /// Finds transactions that are pending or queued. Waits up to `timeout` for the verification of the
+    /// queued ones.
     pub(crate) async fn find(
         &self,
         transactions: Vec<SignedTransactionId>,
+        timeout: Duration,
     ) -> Vec<Option<FoundTransaction>> {
         let count = transactions.len();
         let (reply, found) = oneshot::channel();
         let question = ChainRequest::Find {
             transactions,
+            timeout,
             reply,
         };
         if self.chain_requests.send(question).await.is_err() {

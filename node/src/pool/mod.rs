@@ -14,6 +14,7 @@
 //!   if others have submitted the same one.
 
 mod accounts;
+mod batch_delay;
 mod handle;
 mod thread;
 mod waiters;
@@ -31,20 +32,12 @@ use pyralog_primitives::ByteCount;
 /// it spends its time on rejections.
 pub(crate) const SUBMITTED_BYTES_MAX: ByteCount = ByteCount::new(4 * 1024 * 1024);
 
-/// Bit that marks the sources of peers; sources of clients are counted from 0.
-const PEER_BIT: u64 = 1 << 63;
-
 /// Source of the transactions that `CometBFT` passes on. They count as those of a peer.
-pub(crate) const COMETBFT_SOURCE: Source = Source::new(PEER_BIT);
+pub(crate) const COMETBFT_SOURCE: Source = Source::peer(0);
 
 /// Returns the transaction source for a peer.
 pub(crate) fn source_of(peer: PeerId) -> Source {
     let key = peer.get();
     let first = key.as_bytes().first_chunk().expect("a key is longer");
-    Source::new(u64::from_be_bytes(*first) | PEER_BIT)
-}
-
-/// Reports whether a source is a peer.
-fn is_peer(source: Source) -> bool {
-    source.get() & PEER_BIT != 0
+    Source::peer(u64::from_be_bytes(*first))
 }

@@ -8,7 +8,7 @@ use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{
     AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace, Included,
     Limits, LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction,
-    Source, Submission, VerifiedBatch,
+    Source, Submission, VerifiedBatch, signed_id,
 };
 use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
@@ -21,14 +21,14 @@ use pyralog_primitives::{Address, Amount, Height, SignedTransactionId, Transacti
 use pyralog_store::Store;
 use pyralog_telemetry::metrics::Metrics;
 use pyralog_tx_gossip::ReadyTransaction;
-use tokio::sync::mpsc;
-use tokio::time::MissedTickBehavior;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, MissedTickBehavior, sleep_until};
 
 use super::accounts::LatestAccounts;
+use super::batch_delay::BatchDelay;
 use super::handle::{
     ChainRequest, ClientRequest, PendingFlag, PoolCounts, PoolHandle, SubmitError, SubmitResult,
 };
-use super::is_peer;
 use super::waiters::{Waiters, rejected};
 use crate::chain::{ChainHead, Clock, Halt};
 use crate::threads::{NamedThread, spawn};
@@ -53,6 +53,15 @@ const OVERDUE_INTERVAL: Duration = Duration::from_secs(1);
 /// would contain if its proposer had received them. Too low: transactions lost in a flood
 /// recover slowly.
 const OVERDUE_COUNT_MAX: usize = 256;
+
+/// Search for the transactions of a proposed block, which waits for their verification.
+struct DelayedSearch {
+    transactions: Vec<SignedTransactionId>,
+    reply: oneshot::Sender<Vec<Option<FoundTransaction>>>,
+    /// Number of leading transactions that have been seen outside the admission queue.
+    settled_count: usize,
+    deadline: Instant,
+}
 
 /// Mempool events for gossip.
 #[derive(Debug)]
@@ -116,6 +125,8 @@ pub(crate) fn start(
         accounts: LatestAccounts::new(Arc::clone(store)),
         waiters: Waiters::default(),
         is_verifying: false,
+        batch_delay: BatchDelay::default(),
+        search: None,
         batches: batches_in,
         pending: Arc::clone(&pending),
         none_fits: false,
@@ -168,6 +179,8 @@ struct PoolThread {
     accounts: LatestAccounts,
     waiters: Waiters,
     is_verifying: bool,
+    batch_delay: BatchDelay,
+    search: Option<DelayedSearch>,
     batches: mpsc::Sender<Batch>,
     pending: Arc<PendingFlag>,
     /// Set if no pending transaction fitted into the last block that was built.
@@ -188,6 +201,7 @@ impl PoolThread {
     ) -> Result<(), Halt> {
         let mut overdue = tokio::time::interval(OVERDUE_INTERVAL);
         overdue.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut wake = None;
         loop {
             tokio::select! {
                 biased;
@@ -198,20 +212,52 @@ impl PoolThread {
                 },
                 Some(batch) = verified.recv() => self.complete(batch)?,
                 Some(request) = ordinary.recv() => self.on_client_request(request)?,
+                () = async { sleep_until(wake.expect("the branch is enabled")).await }, if wake.is_some() => {}
             }
-            self.start_verifying().await;
+            let now = Instant::now();
+            let deadline = self.continue_search(now);
+            wake = self.start_verifying(now).await.or(deadline);
         }
     }
 
-    /// Sends the next batch to the verifier, unless it is busy.
-    async fn start_verifying(&mut self) {
-        if self.is_verifying || self.admission.waiting_count() == 0 {
-            return;
+    /// Sends the next batch to the verifier, unless it is busy. Returns the time to try again if the batch is delayed.
+    async fn start_verifying(&mut self, now: Instant) -> Option<Instant> {
+        let count = self.admission.waiting_count();
+        if self.is_verifying || count == 0 {
+            return None;
         }
+        if self.search.is_none()
+            && let Some(until) = self.batch_delay.delayed_until(count, now)
+        {
+            return Some(until);
+        }
+        self.batch_delay.on_batch(now);
         let batch = self.admission.take_batch(BATCH_COUNT_MAX, &self.pool);
         self.is_verifying = true;
         // If the verifier has panicked, the node has noticed and is stopping.
         let _ = self.batches.send(batch).await;
+        None
+    }
+
+    /// Finishes the search once none of its transactions waits for verification, or at its deadline.
+    /// Returns the deadline if it goes on.
+    fn continue_search(&mut self, now: Instant) -> Option<Instant> {
+        let search = self.search.as_mut()?;
+        let rest = search.transactions[search.settled_count..].iter();
+        search.settled_count += rest
+            .take_while(|id| self.admission.get(id).is_none())
+            .count();
+        if search.settled_count < search.transactions.len() && now < search.deadline {
+            return Some(search.deadline);
+        }
+        self.finish_search();
+        None
+    }
+
+    fn finish_search(&mut self) {
+        if let Some(search) = self.search.take() {
+            let _ = search.reply.send(self.find_all(&search.transactions));
+        }
     }
 
     fn complete(&mut self, verified: VerifiedBatch) -> Result<(), Halt> {
@@ -240,7 +286,7 @@ impl PoolThread {
             {
                 continue;
             }
-            let from = Some(outcome.source).filter(|source| is_peer(*source));
+            let from = Some(outcome.source).filter(|source| source.is_peer());
             for transaction in self.pool.ready_from(&outcome.id) {
                 if seen.insert(transaction.id()) {
                     let transaction = transaction.clone();
@@ -322,9 +368,16 @@ impl PoolThread {
             }
             ChainRequest::Find {
                 transactions,
+                timeout,
                 reply,
             } => {
-                let _ = reply.send(self.find_all(&transactions));
+                self.finish_search();
+                self.search = Some(DelayedSearch {
+                    transactions,
+                    reply,
+                    settled_count: 0,
+                    deadline: Instant::now() + timeout,
+                });
             }
             ChainRequest::Update(block) => self.update(&block)?,
             ChainRequest::Evict(rejected) => {
@@ -367,6 +420,7 @@ impl PoolThread {
 
     fn update(&mut self, block: &MempoolUpdate) -> Result<(), Halt> {
         let height = block.height;
+        self.batch_delay.on_block(block.included.len());
         self.admission.set_parameters(block.config.parameters);
         self.pool.set_config(&block.config);
         self.whole_block = whole_block(&block.config.parameters);
@@ -424,17 +478,18 @@ impl PoolThread {
         call: u64,
     ) -> Result<(), Halt> {
         let now = Clock::now();
+        self.batch_delay.on_submit(source);
         for (index, transaction) in transactions.into_iter().enumerate() {
-            // The mempool identifies transactions by body, submitters by signed
-            // transaction.
-            let signed_id = transaction.signed_id();
+            let signature = transaction.signature;
             let precheck = self.pool.precheck(&transaction, &self.accounts);
             let submission = match precheck.map_err(Halt::Read)? {
                 Some(rejection) => Submission::Rejected(rejection),
                 None => self.admission.submit(now, source, transaction, &self.pool),
             };
             let answer = match submission {
-                Submission::Queued { .. } | Submission::AlreadyQueued { .. } => {
+                Submission::Queued { id } | Submission::AlreadyQueued { id } => {
+                    // The mempool identifies transactions by body, submitters by signed transaction.
+                    let signed_id = signed_id(id, &signature);
                     self.waiters.add_waiter(signed_id, source, (call, index));
                     continue;
                 }

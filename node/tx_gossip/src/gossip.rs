@@ -257,15 +257,19 @@ impl TxGossip {
         if unacknowledged_count >= IN_FLIGHT_COUNT_MAX || !peer.submitted.insert(batch) {
             return None;
         }
-        for transaction in &transactions {
-            let id = transaction.signed_id().into();
-            peer.known_ids.insert(id);
-            self.seen.insert(id);
+        let ids: Vec<ShortId> = transactions
+            .iter()
+            .map(|one| one.signed_id().into())
+            .collect();
+        for id in &ids {
+            peer.known_ids.insert(*id);
+            self.seen.insert(*id);
         }
         Some(Submission {
             from,
             batch,
             transactions,
+            ids,
         })
     }
 

@@ -125,6 +125,8 @@ pub struct Submission {
     pub batch: BatchId,
     /// Its transactions.
     pub transactions: Vec<Transaction>,
+    /// Their ids, in the same order.
+    pub ids: Vec<ShortId>,
 }
 
 impl Canonical for TxMessage {

@@ -1,6 +1,11 @@
 //! Outbox: ready transactions, in the order in which they are sent.
 
-use std::collections::{BTreeMap, VecDeque};
+#![expect(
+    clippy::disallowed_types,
+    reason = "the hash tables are never iterated, so their random keys cannot affect results"
+)]
+
+use std::collections::{HashMap, VecDeque};
 
 use pyralog_chain::mempool::{PoolTransaction, WeakPoolTransaction};
 
@@ -19,7 +24,7 @@ pub(crate) struct Outbox {
     pub(crate) first_position: Position,
     entries: VecDeque<Entry>,
     /// Position of each transaction, to find requested ones.
-    pub(crate) positions: BTreeMap<ShortId, Position>,
+    pub(crate) positions: HashMap<ShortId, Position>,
 }
 
 #[derive(Debug)]

@@ -1,6 +1,11 @@
 //! A bounded set of recent ids.
 
-use std::collections::BTreeSet;
+#![expect(
+    clippy::disallowed_types,
+    reason = "the hash tables are never iterated, so their random keys cannot affect results"
+)]
+
+use std::collections::HashSet;
 
 use crate::message::ShortId;
 
@@ -8,16 +13,16 @@ use crate::message::ShortId;
 #[derive(Debug)]
 pub(crate) struct RecentIds {
     capacity: usize,
-    current: BTreeSet<ShortId>,
-    previous: BTreeSet<ShortId>,
+    current: HashSet<ShortId>,
+    previous: HashSet<ShortId>,
 }
 
 impl RecentIds {
     pub(crate) fn new(capacity: usize) -> Self {
         Self {
             capacity,
-            current: BTreeSet::new(),
-            previous: BTreeSet::new(),
+            current: HashSet::new(),
+            previous: HashSet::new(),
         }
     }
 

@@ -16,9 +16,18 @@ use crate::mempool::pool_transaction::PoolTransaction;
 /// high: all sources together need more memory.
 pub const SOURCE_BYTES_MAX: ByteCount = ByteCount::new(1024 * 1024);
 
+/// The same limit for a peer. Too low, below the unacknowledged transfers that gossip allows: an honest
+/// peer has to send transactions twice.
+pub const PEER_BYTES_MAX: ByteCount = ByteCount::new(4 * 1024 * 1024);
+
+/// Number of transactions of peers that a batch takes for each one of a client, while both wait. Too low: an
+/// overloaded node accepts new transactions while it lacks those of the next block, which it then fetches and
+/// verifies twice. Too high: a flooding peer leaves little for clients.
+pub const PEER_WEIGHT: usize = 7;
+
 /// Maximum number of sources with queued transactions. Too low, below the number of peers
 /// and clients: some sources get no queue. Too high: more memory, at most this number
-/// times [`SOURCE_BYTES_MAX`].
+/// times [`PEER_BYTES_MAX`].
 pub const SOURCE_COUNT_MAX: usize = 256;
 
 /// Maximum number of sources recorded for one transaction besides the first. Too low:
@@ -36,9 +45,38 @@ pub const PROOF_COUNT_MAX: usize = 32;
 pub(super) struct SourceQueues {
     by_source: BTreeMap<Source, SourceQueue>,
     /// Sources with queued transactions, in round-robin order.
-    round_robin: VecDeque<Source>,
+    round_robin: RoundRobin,
     /// Transactions that are queued or in a batch.
     known: Lookup<IdKey, KnownTransaction>,
+}
+
+/// Weighted round-robin order of sources.
+#[derive(Clone, Debug, Default)]
+struct RoundRobin {
+    clients: VecDeque<Source>,
+    peers: VecDeque<Source>,
+    /// Number of turns of peers since the last turn of a client.
+    peer_turns: usize,
+}
+
+impl RoundRobin {
+    fn pop_front(&mut self) -> Option<Source> {
+        let is_peers_turn = self.clients.is_empty() || self.peer_turns < PEER_WEIGHT;
+        if is_peers_turn && let Some(peer) = self.peers.pop_front() {
+            self.peer_turns = self.peer_turns.saturating_add(1);
+            return Some(peer);
+        }
+        self.peer_turns = 0;
+        self.clients.pop_front()
+    }
+
+    fn ring_of(&mut self, source: Source) -> &mut VecDeque<Source> {
+        if source.is_peer() {
+            &mut self.peers
+        } else {
+            &mut self.clients
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -65,7 +103,7 @@ impl SourceQueues {
     pub(super) fn new() -> Self {
         Self {
             by_source: BTreeMap::new(),
-            round_robin: VecDeque::new(),
+            round_robin: RoundRobin::default(),
             known: Lookup::new(),
         }
     }
@@ -73,7 +111,7 @@ impl SourceQueues {
     /// Reports whether the source's queue is full even for the smallest transaction.
     pub(super) fn is_full(&self, source: Source) -> bool {
         match self.by_source.get(&source) {
-            Some(line) => line.bytes >= SOURCE_BYTES_MAX.get(),
+            Some(line) => line.bytes >= bytes_max(source),
             None => self.by_source.len() >= SOURCE_COUNT_MAX,
         }
     }
@@ -105,7 +143,7 @@ impl SourceQueues {
     pub(super) fn push(&mut self, source: Source, waiting: QueuedTransaction) -> bool {
         let weight = weight(&waiting);
         let bytes = self.by_source.get(&source).map_or(0, |line| line.bytes);
-        if bytes + weight > SOURCE_BYTES_MAX.get() {
+        if bytes + weight > bytes_max(source) {
             return false;
         }
         self.enqueue(source, waiting, Vec::new());
@@ -122,7 +160,7 @@ impl SourceQueues {
         self.known.insert(id, known);
         let line = self.by_source.entry(source).or_default();
         if line.waiting.is_empty() {
-            self.round_robin.push_back(source);
+            self.round_robin.ring_of(source).push_back(source);
         }
         line.bytes += weight(&waiting);
         line.waiting.push_back(waiting);
@@ -139,10 +177,14 @@ impl SourceQueues {
         let mut groups: BTreeMap<Source, Vec<QueuedTransaction>> = BTreeMap::new();
         let (mut proof_count, mut deferred) = (0, Vec::new());
         for _ in 0..count_max {
-            while proof_count == PROOF_COUNT_MAX && self.is_next_shielded() {
-                deferred.extend(self.round_robin.pop_front());
+            let mut next = self.round_robin.pop_front();
+            while proof_count == PROOF_COUNT_MAX
+                && next.is_some_and(|source| self.is_next_shielded(source))
+            {
+                deferred.extend(next);
+                next = self.round_robin.pop_front();
             }
-            let Some((source, mut waiting)) = self.next() else {
+            let Some((source, mut waiting)) = next.and_then(|source| self.pop(source)) else {
                 break;
             };
             proof_count += usize::from(waiting.is_shielded());
@@ -153,7 +195,7 @@ impl SourceQueues {
         }
         // The deferred sources come first in the next batch.
         for source in deferred.into_iter().rev() {
-            self.round_robin.push_front(source);
+            self.round_robin.ring_of(source).push_front(source);
         }
         let group = |(source, waiting)| Group {
             source,
@@ -166,23 +208,20 @@ impl SourceQueues {
         }
     }
 
-    fn is_next_shielded(&self) -> bool {
-        let next = || {
-            self.by_source
-                .get(self.round_robin.front()?)?
-                .waiting
-                .front()
-        };
-        next().is_some_and(QueuedTransaction::is_shielded)
+    fn is_next_shielded(&self, source: Source) -> bool {
+        let next = self
+            .by_source
+            .get(&source)
+            .and_then(|line| line.waiting.front());
+        next.is_some_and(QueuedTransaction::is_shielded)
     }
 
-    /// Removes the next transaction in round-robin order.
-    fn next(&mut self) -> Option<(Source, QueuedTransaction)> {
-        let source = self.round_robin.pop_front()?;
+    /// Removes the next transaction of the source whose turn it is.
+    fn pop(&mut self, source: Source) -> Option<(Source, QueuedTransaction)> {
         let line = self.by_source.get_mut(&source)?;
         let waiting = line.waiting.pop_front()?;
         if !line.waiting.is_empty() {
-            self.round_robin.push_back(source);
+            self.round_robin.ring_of(source).push_back(source);
         }
         Some((source, waiting))
     }
@@ -214,6 +253,15 @@ impl SourceQueues {
             self.enqueue(next, waiting, vouchers.collect());
         }
     }
+}
+
+const fn bytes_max(source: Source) -> u64 {
+    if source.is_peer() {
+        PEER_BYTES_MAX
+    } else {
+        SOURCE_BYTES_MAX
+    }
+    .get()
 }
 
 fn weight(waiting: &QueuedTransaction) -> u64 {

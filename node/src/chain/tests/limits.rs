@@ -1,6 +1,8 @@
 //! Memory limits: the defaults must suffice for every valid genesis document, and for
 //! blocks that repeat transactions.
 
+use std::time::Duration;
+
 use pyralog_chain::memory_min;
 use pyralog_config::Layers;
 use pyralog_genesis::{ConsensusKind, Parameters};
@@ -36,7 +38,7 @@ fn block_with_repeated_transactions_uses_no_more_memory_than_the_largest_block()
         let submitted = node.pool.submit(source, vec![transaction], bytes).await;
         assert_eq!(submitted.unwrap().len(), 1);
         let ids: Vec<SignedTransactionId> = vec![id; 2 * fitting_count];
-        let found = node.pool.find(ids).await;
+        let found = node.pool.find(ids, Duration::ZERO).await;
         assert_eq!(found.len(), 2 * fitting_count);
         assert_eq!(found.iter().flatten().count(), fitting_count + 1);
     });

@@ -27,7 +27,7 @@ use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
 use super::fuse::{Fuse, FusedChannel, FusedDisk, SignedStatements};
-use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay};
+use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay, verifier_timeout};
 use crate::pool::{self, PoolHandle, SubmitResult};
 use crate::threads::{NamedThread, spawn};
 use crate::tx_gossip;
@@ -145,6 +145,7 @@ impl TestNetwork {
             is_takeover: false,
             skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
+            verifier_timeout: verifier_timeout(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),
             metrics,

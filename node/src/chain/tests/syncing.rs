@@ -32,7 +32,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::nodes::{TIME, genesis, key, transfer};
-use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay};
+use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay, verifier_timeout};
 use crate::pool::{self, PoolHandle};
 use crate::sync_status::SyncStatus;
 use crate::threads::NamedThread;
@@ -204,6 +204,7 @@ impl FullNode {
             is_takeover: false,
             skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
+            verifier_timeout: verifier_timeout(genesis.consensus()),
             pool: pool.handle.clone(),
             feed: Arc::clone(&feed),
             metrics,

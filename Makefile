@@ -183,8 +183,12 @@ tpch: bootstrap ## run the TPC-H queries, and compare answers and times with Duc
 	@scripts/tpch.sh "$(CACHE)/tpch" $(TPCH_SCALE)
 
 .PHONY: bench-network
-bench-network: bootstrap ## load-test a network of four processes, and compare it with CometBFT (needs Go)
+bench-network: bootstrap ## load-test a network of four processes, and compare it with CometBFT and Cosmos SDK (needs Go)
 	@scripts/bench-network.sh
+
+.PHONY: bench-pgbench
+bench-pgbench: bootstrap ## run pgbench here and on PostgreSQL 15, alternately
+	@scripts/postgres.sh --tcp --durable scripts/bench-pgbench.sh
 
 .PHONY: bench-cluster
 bench-cluster: bootstrap ## measure durable writes of three members, and compare them with etcd (needs Go)

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Measures a network of four validator processes on this machine: throughput, time
-# to finality and network traffic, compared with the hardware limit and with
-# CometBFT in the same run. Writes the report to the target directory.
+# Measures a network of four validator processes on this machine: throughput, time to finality and network
+# traffic, compared with the hardware limit, CometBFT and a Cosmos SDK application in the same run. Writes the
+# report to the target directory, and adds the ratios to the benchmark history: bench-network.sh [SECONDS]
+#
+# PYRALOG_BENCH_BIN selects a directory with a built `pyralog-node` and `pyralog-testnet`.
 set -euo pipefail
 
 scripts=$(dirname "$0")
 target=${CARGO_TARGET_DIR:?set by the Makefile}
-built=$target/release
+bin=${PYRALOG_BENCH_BIN:-$target/release}
 tools=$target/cometbft
 version=v0.38.26
 seconds=${1:-30}
@@ -14,7 +16,7 @@ report=$target/bench-network.txt
 
 base=$(mktemp -d)
 finish() {
-  "$built/pyralog-testnet" down --net bench --base "$base" >/dev/null 2>&1 || true
+  "$bin/pyralog-testnet" down --net bench --base "$base" >/dev/null 2>&1 || true
   rm -rf "$base"
 }
 trap finish EXIT
@@ -24,66 +26,87 @@ say() { printf '\n== %s\n' "$1"; }
 # Prints a row of the table: the name of a run and its four results.
 row() { printf '%-26s %10s %10s %10s %10s\n' "$@"; }
 
-install_peer() {
-  if ! command -v go >/dev/null; then
-    printf 'Go is missing, so the comparison with CometBFT is skipped; install Go 1.23 or newer\n' >&2
-    return 1
-  fi
+build_references() {
   local module=github.com/cometbft/cometbft
   for program in cmd/cometbft test/loadtime/cmd/load test/loadtime/cmd/report; do
-    [ -x "$tools/${program##*/}" ] || GOBIN=$tools go install "$module/$program@$version" || return 1
+    [ -x "$tools/${program##*/}" ] || GOBIN=$tools go install "$module/$program@$version"
   done
+  # The tag selects libsecp256k1, which is faster than the default implementation in Go.
+  go build -C "$scripts/../testnet/abci/cosmos" -buildvcs=false -tags libsecp256k1_sdk -o "$tools/cosmos" .
 }
 
-# Runs CometBFT, and stores the highest rate of the tuned runs.
-peer() {
-  local best=0 line manner rate
+# Runs CometBFT, and sets `cometbft_rate` to the highest rate of the tuned runs.
+run_cometbft() {
+  local line settings rate
   row "CometBFT $version, kvstore" 'final/s' 'p50 ms' 'p99 ms' 'received'
-  while read -r manner rate; do
-    line=$("$scripts/cometbft.sh" "$tools" "$manner" "$rate" "$seconds")
+  while read -r settings rate; do
+    line=$("$scripts/cometbft.sh" "$tools" "$settings" "$rate" "$seconds")
     # shellcheck disable=SC2086 # four results
-    row "$manner, offered $rate/s" $line
-    if [ "$manner" = tuned ] && [ "${line%% *}" -gt "$best" ]; then best=${line%% *}; fi
+    row "$settings, offered $rate/s" $line
+    if [ "$settings" = tuned ] && ((${line%% *} > cometbft_rate)); then cometbft_rate=${line%% *}; fi
   done <<'RUNS'
 default 2000
 tuned 4000
 tuned 8000
 RUNS
-  printf '%s\n' "$best" >"$base/peer"
 }
 
-# ours ENGINE LEVELS WHAT [FLAG OF UP...]
-ours() {
-  local engine=$1 levels=$2 what=$3
-  shift 3
-  "$built/pyralog-testnet" up --net bench --base "$base" -n 4 --engine "$engine" "$@" >/dev/null
-  printf '\nPyralog, %s, signed transfers%s\n\n' "$engine" "$what"
-  "$built/pyralog-testnet" load --net bench --base "$base" --levels "$levels" --seconds "$seconds" |
-    tee "$base/ours"
-  if [ "$has_peer" = yes ]; then
-    awk -v peer="$(cat "$base/peer")" '
-      /^final at most: / { printf "final ÷ CometBFT, tuned: %.2f\n", $4 / (peer ? peer : 1) }' "$base/ours"
-  fi
-  "$built/pyralog-testnet" check --net bench --base "$base" || touch "$base/wrong"
-  "$built/pyralog-testnet" down --net bench --base "$base" >/dev/null
+# Runs the Cosmos SDK application, and sets `cosmos_rate` to its highest rate.
+run_cosmos() {
+  local rate final
+  printf '\n%-26s %10s\n' 'Cosmos SDK, transfers' 'final/s'
+  for rate in 550 1100; do
+    final=$("$scripts/cosmos.sh" "$tools/cosmos" "$rate" $((rate * 15)))
+    printf '%-26s %10s\n' "tuned, offered $rate/s" "$final"
+    if ((final > cosmos_rate)); then cosmos_rate=$final; fi
+  done
 }
 
-say 'Building the node (optimized: the first time takes half an hour)'
-cargo build --locked --profile bench -p pyralog-node -p pyralog-testnet
-say 'Fetching and building CometBFT (the first time takes minutes)'
-has_peer=yes
-install_peer || has_peer=no
-say 'Measuring (fourteen minutes; close other programs)'
-{
-  if [ "$has_peer" = yes ]; then peer; fi
-  ours tendermint 10,50,100,130,200 ''
-  ours pbft 10,50,100,130,200 ''
-  # The tuned CometBFT has no event index either.
-  ours tendermint 100,130 ', without event index' --set store.index_events=false
-} | tee "$report"
-if [ -e "$base/wrong" ]; then
-  printf 'error: a check of the network failed; see above\n' >&2
-  exit 1
+# Prints the ratios of a report of `load`, in the input format of bench_history.py.
+ratios() {
+  awk -v engine="$1" -v cometbft="$cometbft_rate" -v cosmos="$cosmos_rate" '
+    function result(name, value) { printf "%s\t%s\t%.2f\n", name, engine, value }
+    /^phase +offered/ { table = "rates" }
+    /^phase +p50/ { table = "latencies" }
+    table == "rates" && /^10 %/ { result("CPU cores at 10 % load", $8) }
+    table == "latencies" && /^50 %/ { result("p99 ÷ p50 at 50 % load", $4 / $3) }
+    /^highest final rate: / && cometbft { result("throughput ÷ CometBFT kvstore", $4 / cometbft) }
+    /^highest final rate: / && cosmos { result("throughput ÷ Cosmos SDK", $4 / cosmos) }
+    /^final rate ÷ hardware limit/ { result("throughput ÷ hardware limit", $NF) }
+    /^final rate at 200 %/ { result("goodput at 200 % ÷ 100 % load", $NF) }
+    /^received ÷ unique bytes at 100? %/ { result("received ÷ unique bytes at " $6 " % load", $NF) }'
+}
+
+run_pyralog() {
+  local engine=$1 network=(--net bench --base "$base")
+  "$bin/pyralog-testnet" up "${network[@]}" -n 4 --engine "$engine" >/dev/null
+  printf '\nPyralog, %s, signed transfers\n\n' "$engine"
+  "$bin/pyralog-testnet" load "${network[@]}" --levels 10,50,100,130,200 --seconds "$seconds" | tee "$base/load"
+  "$bin/pyralog-testnet" check "${network[@]}"
+  "$bin/pyralog-testnet" down "${network[@]}" >/dev/null
+  ratios "$engine" <"$base/load" >>"$base/results"
+}
+
+if [ -z "${PYRALOG_BENCH_BIN-}" ]; then
+  say 'Building the node (optimized: the first time takes half an hour)'
+  cargo build --locked --profile bench -p pyralog-node -p pyralog-testnet
 fi
-printf '\nTargets: final ÷ CometBFT at least 4, ÷ limit at least 0.20, received ÷ unique at most 1.6,\n'
-printf 'reads under load ÷ idle at most 20, no requests without a response.\nThe report is in %s\n' "$report"
+if command -v go >/dev/null; then
+  say 'Building CometBFT and the Cosmos SDK application (the first time takes minutes)'
+  build_references
+else
+  printf 'Go is missing, so CometBFT and Cosmos SDK are skipped; install Go to compare with them\n' >&2
+fi
+say 'Measuring (a quarter of an hour; close other programs)'
+{
+  cometbft_rate=0 cosmos_rate=0
+  if command -v go >/dev/null; then
+    run_cometbft
+    run_cosmos
+  fi
+  run_pyralog tendermint
+  run_pyralog pbft
+  echo
+  "$scripts/bench_history.py" record <"$base/results"
+} | tee "$report"
+printf 'The report is in %s\n' "$report"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs a command with a new PostgreSQL 15 server, which ends with it: postgres.sh [--tcp] COMMAND...
+# Runs a command with a new PostgreSQL 15 server, which ends with it: postgres.sh [--tcp] [--durable] COMMAND...
 #
 # The command reaches the server through PGHOST and PGUSER: a folder with a socket, or with `--tcp`
 # 127.0.0.1 and a free port in PGPORT. Encoding and collation are those that
-# recorded answers need: UTF8 and C.
+# recorded answers need: UTF8 and C. The server syncs its commits only with `--durable`.
 set -euo pipefail
 
 address=
@@ -13,7 +13,9 @@ if [[ ${1-} == --tcp ]]; then
   address=127.0.0.1
   port=$(python3 -c 'import socket; s = socket.create_server(("127.0.0.1", 0)); print(s.getsockname()[1])')
 fi
-(($#)) || { echo 'usage: postgres.sh [--tcp] COMMAND...' >&2; exit 2; }
+fsync=off
+if [[ ${1-} == --durable ]]; then shift && fsync=on; fi
+(($#)) || { echo 'usage: postgres.sh [--tcp] [--durable] COMMAND...' >&2; exit 2; }
 
 # Debian keeps the programs of the server out of PATH.
 programs=/usr/lib/postgresql/15/bin
@@ -38,7 +40,7 @@ cd "$folder"
 "${as_owner[@]}" "$programs/initdb" --pgdata="$folder/data" --username=postgres --auth=trust \
   --locale=C --encoding=UTF8 >/dev/null
 "${as_owner[@]}" "$programs/pg_ctl" --pgdata="$folder/data" --log="$folder/log" --wait start \
-  --options="-k $folder -p $port -c listen_addresses='$address' -c fsync=off" >/dev/null
+  --options="-k $folder -p $port -c listen_addresses='$address' -c fsync=$fsync" >/dev/null
 cd "$OLDPWD"
 
 export PGHOST=${address:-$folder} PGPORT=$port PGUSER=postgres PGDATABASE=postgres

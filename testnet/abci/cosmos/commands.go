@@ -24,7 +24,7 @@ import (
 
 const (
 	denom = "stake"
-	// The only funded account. Its account number is 0.
+	// The only account that `genesis` funds. Its account number is 0.
 	sender      = "alice"
 	senderFunds = 1_000_000
 )
@@ -54,13 +54,14 @@ func genesisCommand(c components) *cobra.Command {
 		Args:  cobra.MinimumNArgs(2),
 		Run: func(_ *cobra.Command, args []string) {
 			bond := sdk.DefaultPowerReduction.MulRaw(must(strconv.ParseInt(args[0], 10, 64)))
-			check(json.NewEncoder(os.Stdout).Encode(appState(c, bond, args[1:])))
+			check(json.NewEncoder(os.Stdout).Encode(appState(c, bond, args[1:], []string{sender})))
 		},
 	}
 }
 
-func appState(c components, bond sdkmath.Int, publicKeys []string) map[string]json.RawMessage {
-	owner, shares, zero := accountAddress(sender), sdkmath.LegacyNewDecFromInt(bond), sdkmath.LegacyZeroDec()
+// Returns the genesis state. The number of an account is its index in `names`.
+func appState(c components, bond sdkmath.Int, publicKeys, names []string) map[string]json.RawMessage {
+	owner, shares, zero := accountAddress(names[0]), sdkmath.LegacyNewDecFromInt(bond), sdkmath.LegacyZeroDec()
 	staking := stakingtypes.DefaultGenesisState()
 	for _, publicKey := range publicKeys {
 		key := &ed25519.PubKey{Key: must(hex.DecodeString(publicKey))}
@@ -79,13 +80,19 @@ func appState(c components, bond sdkmath.Int, publicKeys []string) map[string]js
 	}
 	bank := banktypes.DefaultGenesisState()
 	bank.Balances = []banktypes.Balance{
-		{Address: owner.String(), Coins: sdk.NewCoins(sdk.NewInt64Coin(denom, senderFunds))},
 		{
 			Address: authtypes.NewModuleAddress(stakingtypes.BondedPoolName).String(),
 			Coins:   sdk.NewCoins(sdk.NewCoin(denom, bond.MulRaw(int64(len(publicKeys))))),
 		},
 	}
-	accounts := authtypes.GenesisAccounts{authtypes.NewBaseAccountWithAddress(owner)}
+	var accounts authtypes.GenesisAccounts
+	funds := sdk.NewCoins(sdk.NewInt64Coin(denom, senderFunds))
+	for number, name := range names {
+		key := accountKey(name).PubKey()
+		address := sdk.AccAddress(key.Address())
+		accounts = append(accounts, authtypes.NewBaseAccount(address, key, uint64(number), 0))
+		bank.Balances = append(bank.Balances, banktypes.Balance{Address: address.String(), Coins: funds})
+	}
 	state := c.builder.DefaultGenesis()
 	state[authtypes.ModuleName] = c.codec.MustMarshalJSON(authtypes.NewGenesisState(authtypes.DefaultParams(), accounts))
 	state[banktypes.ModuleName] = c.codec.MustMarshalJSON(bank)
@@ -104,15 +111,15 @@ func sendCommand() *cobra.Command {
 				ToAddress:   accountAddress(args[2]).String(),
 				Amount:      sdk.NewCoins(sdk.NewInt64Coin(denom, must(strconv.ParseInt(args[3], 10, 64)))),
 			}
-			signed := signMessage(message, args[0], must(strconv.ParseUint(args[1], 10, 64)))
+			signed := signMessage(message, sender, 0, args[0], must(strconv.ParseUint(args[1], 10, 64)))
 			check(os.WriteFile(args[4], signed, 0o644))
 		},
 	}
 }
 
-// Returns an encoded transaction of the sender, signed in direct mode.
-func signMessage(message sdk.Msg, chainID string, sequence uint64) []byte {
-	key := accountKey(sender)
+// Returns an encoded transaction of an account, signed in direct mode.
+func signMessage(message sdk.Msg, name string, number uint64, chainID string, sequence uint64) []byte {
+	key := accountKey(name)
 	body := must((&tx.TxBody{Messages: []*codectypes.Any{must(codectypes.NewAnyWithValue(message))}}).Marshal())
 	mode := &tx.ModeInfo_Single{Mode: signing.SignMode_SIGN_MODE_DIRECT}
 	authInfo := must((&tx.AuthInfo{
@@ -123,7 +130,7 @@ func signMessage(message sdk.Msg, chainID string, sequence uint64) []byte {
 		}},
 		Fee: &tx.Fee{GasLimit: 200_000},
 	}).Marshal())
-	document := must((&tx.SignDoc{BodyBytes: body, AuthInfoBytes: authInfo, ChainId: chainID}).Marshal())
+	document := must((&tx.SignDoc{BodyBytes: body, AuthInfoBytes: authInfo, ChainId: chainID, AccountNumber: number}).Marshal())
 	signatures := [][]byte{must(key.Sign(document))}
 	return must((&tx.TxRaw{BodyBytes: body, AuthInfoBytes: authInfo, Signatures: signatures}).Marshal())
 }

@@ -20,6 +20,7 @@ import (
 	dbm "github.com/cosmos/cosmos-db"
 	"github.com/spf13/cobra"
 
+	"github.com/cosmos/cosmos-sdk/baseapp"
 	"github.com/cosmos/cosmos-sdk/client"
 	"github.com/cosmos/cosmos-sdk/client/flags"
 	"github.com/cosmos/cosmos-sdk/codec"
@@ -80,8 +81,14 @@ func buildComponents(logger log.Logger) components {
 	return c
 }
 
+const optimisticFlag = "optimistic-execution"
+
 func newApp(logger log.Logger, db dbm.DB, options servertypes.AppOptions) servertypes.Application {
-	app := buildComponents(logger).builder.Build(db, server.DefaultBaseappOptions(options)...)
+	baseOptions := server.DefaultBaseappOptions(options)
+	if options.Get(optimisticFlag) == true {
+		baseOptions = append(baseOptions, baseapp.SetOptimisticExecution())
+	}
+	app := buildComponents(logger).builder.Build(db, baseOptions...)
 	check(app.Load(true))
 	return app
 }
@@ -91,6 +98,7 @@ func main() {
 	c := buildComponents(log.NewNopLogger())
 	start := server.StartCmd(newApp, defaultHome)
 	start.Flags().String(flags.FlagChainID, "", "Chain id, in place of that in config/genesis.json")
+	start.Flags().Bool(optimisticFlag, false, "Execute a block while the validators vote on it")
 	start.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		context := client.Context{}.WithCodec(c.codec).WithInterfaceRegistry(c.registry).
 			WithTxConfig(c.txConfig).WithViper("COSMOS")
@@ -98,7 +106,7 @@ func main() {
 		return server.InterceptConfigsPreRunHandler(cmd, "", nil, cmtcfg.DefaultConfig())
 	}
 	root := &cobra.Command{Use: "cosmos", SilenceUsage: true}
-	root.AddCommand(start, genesisCommand(c), addressCommand(), sendCommand())
+	root.AddCommand(start, genesisCommand(c), addressCommand(), sendCommand(), networkCommand(c), loadCommand())
 	if svrcmd.Execute(root, "COSMOS", defaultHome) != nil {
 		os.Exit(1)
 	}

@@ -32,8 +32,10 @@ use crate::ticker::log_chain_status;
 const STANDBY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Number of threads for peer connections. They are separate from those of RPC, so that
-/// RPC load does not delay votes. A second thread doubles the wake-ups for each message.
+/// RPC load does not delay votes. Too high: each message wakes several threads.
 const P2P_THREAD_COUNT: usize = 1;
+/// The same number with `--failover`, so that gossip does not delay the heartbeats of the cluster.
+const FAILOVER_P2P_THREAD_COUNT: usize = 2;
 
 /// Executes the command line; returns when the node has stopped.
 pub fn run(args: &Args) -> Result<(), NodeError> {
@@ -110,9 +112,13 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         let runtime = builder.enable_all().build();
         runtime.map_err(NodeError::io("start", "the runtime".as_ref()))
     };
+    let p2p_thread_count = match args.failover {
+        Some(_) => FAILOVER_P2P_THREAD_COUNT,
+        None => P2P_THREAD_COUNT,
+    };
     let p2p_runtime = start(
         runtime::Builder::new_multi_thread()
-            .worker_threads(P2P_THREAD_COUNT)
+            .worker_threads(p2p_thread_count)
             .thread_name("p2p"),
     )?;
     let runtime = start(&mut runtime::Builder::new_multi_thread())?;

@@ -108,7 +108,7 @@ impl Mempool {
         let senders = tip.included.iter().map(|included| &included.sender);
         let mut read = BTreeMap::new();
         for address in tip.touched.iter().chain(senders) {
-            if self.senders.contains(address) && !read.contains_key(address) {
+            if self.senders.contains_key(address) && !read.contains_key(address) {
                 read.insert(*address, accounts.account(address)?);
             }
         }

@@ -49,10 +49,6 @@ impl<K: Eq + std::hash::Hash, V> Lookup<K, V> {
         self.0.get_mut(key)
     }
 
-    pub(super) fn get_or_insert_with(&mut self, key: K, create: impl FnOnce() -> V) -> &mut V {
-        self.0.entry(key).or_insert_with(create)
-    }
-
     pub(super) fn insert(&mut self, key: K, value: V) -> Option<V> {
         self.0.insert(key, value)
     }
@@ -72,11 +68,7 @@ impl Hasher for WordHasher {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let (words, rest) = bytes.as_chunks();
-        for word in words {
-            self.write_u64(u64::from_le_bytes(*word));
-        }
-        for byte in rest {
+        for byte in bytes {
             self.write_u64(u64::from(*byte));
         }
     }

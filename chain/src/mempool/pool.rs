@@ -98,7 +98,7 @@ pub struct Mempool {
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
-    pub(super) senders: Lookup<Address, Queue>,
+    pub(super) senders: BTreeMap<Address, Queue>,
     ids: Lookup<IdKey, (Address, Nonce)>,
     /// Transactions by id of body and signature, as listed in blocks.
     signed_ids: Lookup<IdKey, PoolTransaction>,
@@ -141,7 +141,7 @@ impl Mempool {
             rate_limit: None,
             limits,
             height,
-            senders: Lookup::new(),
+            senders: BTreeMap::new(),
             ids: Lookup::new(),
             signed_ids: Lookup::new(),
             expiry: BTreeMap::new(),
@@ -271,10 +271,7 @@ impl Mempool {
 
     /// Iterates over all pending transactions, by sender, then by nonce.
     pub fn pending(&self) -> impl Iterator<Item = &PoolTransaction> {
-        let mut positions: Vec<_> = self.expiry.values().collect();
-        positions.sort_unstable();
-        let entries = positions.into_iter();
-        let entries = entries.filter_map(|(sender, nonce)| self.senders.get(sender)?.get(*nonce));
+        let entries = self.senders.values().flat_map(Queue::entries);
         entries.map(|entry| &entry.transaction)
     }
 
@@ -292,7 +289,8 @@ impl Mempool {
         self.shielded.insert(checked.body(), (sender, nonce));
         let queue = self
             .senders
-            .get_or_insert_with(sender, || Queue::new(account));
+            .entry(sender)
+            .or_insert_with(|| Queue::new(account));
         queue.insert(entry);
         refresh(&mut self.indexes, sender, queue);
     }

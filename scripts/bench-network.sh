@@ -3,7 +3,8 @@
 # traffic, compared with the hardware limit, CometBFT and a Cosmos SDK application in the same run. Writes the
 # report to the target directory, and adds the ratios to the benchmark history: bench-network.sh [SECONDS]
 #
-# PYRALOG_BENCH_BIN selects a directory with a built `pyralog-node` and `pyralog-testnet`.
+# PYRALOG_BENCH_BIN selects a directory with a built `pyralog-node` and `pyralog-testnet`;
+# PYRALOG_BENCH_COMMIT then names the commit for the history.
 set -euo pipefail
 
 scripts=$(dirname "$0")
@@ -68,7 +69,7 @@ ratios() {
     function result(name, value) { printf "%s\t%s\t%.2f\n", name, engine, value }
     /^phase +offered/ { table = "rates" }
     /^phase +p50/ { table = "latencies" }
-    table == "rates" && /^10 %/ { result("CPU cores at 10 % load", $8) }
+    table == "rates" && /^10 %/ { result("CPU cores at 10 % load", $9) }
     table == "latencies" && /^50 %/ { result("p99 ÷ p50 at 50 % load", $4 / $3) }
     /^highest final rate: / && cometbft { result("throughput ÷ CometBFT kvstore", $4 / cometbft) }
     /^highest final rate: / && cosmos { result("throughput ÷ Cosmos SDK", $4 / cosmos) }

@@ -2,7 +2,8 @@
 # Runs pgbench alternately on Pyralog and on the PostgreSQL server that PGHOST and PGPORT select, both over TCP,
 # and adds the median ratios to the benchmark history: bench-pgbench.sh [SECONDS]
 #
-# PYRALOG_BENCH_BIN selects a directory with a built `pyralog`.
+# PYRALOG_BENCH_BIN selects a directory with a built `pyralog`;
+# PYRALOG_BENCH_COMMIT then names the commit for the history.
 set -euo pipefail
 
 seconds=${1:-10}

@@ -49,6 +49,9 @@ def describe_commit():
     def git(*arguments):
         return subprocess.check_output(["git", *arguments], cwd=DIRECTORY, text=True).strip()
 
+    # The commit of programs that were built elsewhere is not that of this checkout.
+    if os.environ.get("PYRALOG_BENCH_BIN"):
+        return os.environ.get("PYRALOG_BENCH_COMMIT", "unknown")
     has_changes = git("status", "--porcelain", "--", ":/", ":(top,exclude)docs")
     return git("rev-parse", "--short=8", "HEAD") + ("-dirty" if has_changes else "")
 

@@ -2,13 +2,16 @@
 //!
 //! A block has 5,000 transfers: 10,000 random account updates, 5,000 receipts, 5,000
 //! transaction ids. `PYRALOG_STORE_ACCOUNTS` sets the number of accounts.
+//!
+//! With `PYRALOG_STORE_BLOCKS`, it instead compares opening a store of that many empty blocks with
+//! opening one of a tenth as many.
 
 use std::fs::File;
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Instant;
 
-use pyralog_measure::{Comparison, compare};
+use pyralog_measure::{Clock, Comparison, compare, compare_by};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;
@@ -263,7 +266,66 @@ fn compare_with_append(count: u64, index_events: bool) {
     );
 }
 
+/// Creates a store with `count` empty blocks, and closes it.
+fn write_empty_blocks(count: u64) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().expect("there is room for a bench");
+    let store = open(&dir);
+    store
+        .initialize(&WriteSet::new(), StateRoot::ZERO)
+        .expect("a new store takes a state");
+    for height in 1..=count {
+        let block = Block {
+            header: Header {
+                height: Height::new(height),
+                parent: store.head().expect("the store has a state").block,
+                ..first_header()
+            },
+            transactions: List::default(),
+            evidence: List::default(),
+            parent_certificate: None,
+        };
+        let commit = CommitBatch {
+            certificate: certificate(&block),
+            block: Arc::new(block),
+            receipts: Vec::new(),
+            write_set: Arc::default(),
+            state_root: StateRoot::ZERO,
+        };
+        store.commit(&commit).expect("the block is the next one");
+    }
+    dir
+}
+
+fn open(dir: &tempfile::TempDir) -> Store {
+    Store::open(
+        &dir.path().join("store"),
+        GenesisHash::ZERO,
+        Options::default(),
+    )
+    .expect("the store opens")
+}
+
+fn compare_restarts(count: u64) {
+    let (long, short) = (write_empty_blocks(count), write_empty_blocks(count / 10));
+    let claim = Comparison {
+        name: &format!("store: open and close, {count} blocks"),
+        reference: "a tenth of the blocks",
+        units: 1,
+        floor: None,
+        goal: None,
+    };
+    compare_by(
+        Clock::Wall,
+        &claim,
+        || drop(open(&long)),
+        || drop(open(&short)),
+    );
+}
+
 fn main() {
+    if let Ok(count) = std::env::var("PYRALOG_STORE_BLOCKS") {
+        return compare_restarts(count.parse().expect("PYRALOG_STORE_BLOCKS is a number"));
+    }
     let asked = std::env::var("PYRALOG_STORE_ACCOUNTS").ok();
     let counts = match asked.and_then(|count| count.parse().ok()) {
         Some(count) => vec![count],

@@ -27,8 +27,8 @@ for attempt in {1..100}; do
   sleep 0.1
 done
 
-# rate SCRIPT [CONNECTION...]: prints the transactions per second of a built-in script.
-rate() {
+# measure_tps SCRIPT [CONNECTION...]: prints the transactions per second of a built-in script.
+measure_tps() {
   pgbench --no-vacuum --protocol=prepared --client=8 --jobs=2 --time="$seconds" --builtin "$@" |
     awk '/^tps/ { printf "%.0f\n", $3 }'
 }
@@ -40,11 +40,11 @@ for script in select-only tpcb-like; do
   printf '\n%-12s %10s %10s %6s\n' "$script" Pyralog PostgreSQL ratio
   # The first round fills the caches, and does not count.
   for round in $(seq 0 "$rounds"); do
-    own=$(rate "$script" "${ours[@]}")
-    reference=$(rate "$script")
+    pyralog_tps=$(measure_tps "$script" "${ours[@]}")
+    reference=$(measure_tps "$script")
     ((round > 0)) || continue
-    ratio=$(awk "BEGIN { printf \"%.2f\", $own / $reference }")
-    printf '%-12s %10s %10s %6s\n' "round $round" "$own" "$reference" "$ratio"
+    ratio=$(awk "BEGIN { printf \"%.2f\", $pyralog_tps / $reference }")
+    printf '%-12s %10s %10s %6s\n' "round $round" "$pyralog_tps" "$reference" "$ratio"
     echo "$ratio" >>"$base/$script"
   done
   median=$(sort -n "$base/$script" | sed -n "$((rounds / 2 + 1))p")

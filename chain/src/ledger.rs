@@ -368,7 +368,7 @@ impl<R: StateReader> Application for Ledger<R> {
         is_checked: IsChecked<'_>,
     ) -> Result<BlockId, CheckError<R::Error>> {
         let id = block.id();
-        // The same allocation has the same body, so its transactions need no hashing again.
+        // Skips rehashing: this `Arc` is already stored.
         if self
             .forks
             .block(&id)

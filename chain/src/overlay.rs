@@ -181,6 +181,6 @@ impl<R: StateReader> Overlay<R> {
 pub(crate) fn encode_exact(value: &impl BorshSerialize) -> Vec<u8> {
     let length = borsh::object_length(value).expect("lengths are within u32");
     let mut bytes = Vec::with_capacity(length);
-    borsh::to_writer(&mut bytes, value).expect("memory accepts every byte");
+    borsh::to_writer(&mut bytes, value).expect("writing to a Vec cannot fail");
     bytes
 }

@@ -34,7 +34,7 @@ const STANDBY_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of threads for peer connections. They are separate from those of RPC, so that
 /// RPC load does not delay votes. Too high: each message wakes several threads.
 const P2P_THREAD_COUNT: usize = 1;
-/// The same number with `--failover`, so that gossip does not delay the heartbeats of the cluster.
+/// Number of these threads with `--failover`. Too low: gossip delays the heartbeats of the cluster.
 const FAILOVER_P2P_THREAD_COUNT: usize = 2;
 
 /// Executes the command line; returns when the node has stopped.

@@ -3,8 +3,8 @@
 //!
 //! Invariants:
 //! - no source starves another: peers take turns, clients take turns, and the size of one
-//!   queue does not limit another. If both kinds wait, peers get [`PEER_WEIGHT`] places
-//!   for each place of a client;
+//!   queue does not limit another. While both wait, a batch takes [`PEER_WEIGHT`]
+//!   peer transactions per client transaction;
 //! - a source that sends forged signatures cannot suppress an honest source's transaction
 //!   by submitting it first: further sources of a queued transaction are recorded, and
 //!   the transaction is verified for them if the first source turns out to send

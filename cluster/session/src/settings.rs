@@ -323,7 +323,7 @@ impl Settings {
         })
     }
 
-    /// Reports whether both have the same values, without reading them. Equal values that were set
+    /// Compares shared values by pointer, and roles by value. Equal values that were set
     /// separately count as different.
     pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
         let Self {

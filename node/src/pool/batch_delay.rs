@@ -5,7 +5,7 @@
 //! Invariants:
 //! - nothing is delayed after a block with at most one transaction: the network is idle;
 //! - a submission by a client or by `CometBFT` starts the next batch without a delay;
-//! - otherwise a batch is due at most [`INTERVAL`] after the previous one.
+//! - otherwise a batch is due at most [`BATCH_INTERVAL`] after the previous one.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use super::COMETBFT_SOURCE;
 
 /// Minimum time between two batches under load. Too low: batches are small. Too high:
 /// transactions miss a block.
-const INTERVAL: Duration = Duration::from_millis(25);
+const BATCH_INTERVAL: Duration = Duration::from_millis(25);
 /// Batch size from which there is no delay. Too low: batches are small. Too high: the verifier
 /// idles under load.
-const FULL_COUNT: usize = 512;
+const FLUSH_THRESHOLD: usize = 512;
 
 /// Start time of the next batch. See the [module](self).
 #[derive(Default)]
@@ -47,8 +47,8 @@ impl BatchDelay {
 
     /// Returns the time until which `count` queued transactions wait, or `None` if they are due.
     pub(super) fn delayed_until(&self, count: usize, now: Instant) -> Option<Instant> {
-        let until = self.last_batch? + INTERVAL;
-        let can_wait = self.is_under_load && !self.has_waiting_caller && count < FULL_COUNT;
+        let until = self.last_batch? + BATCH_INTERVAL;
+        let can_wait = self.is_under_load && !self.has_waiting_caller && count < FLUSH_THRESHOLD;
         (can_wait && now < until).then_some(until)
     }
 }
@@ -70,9 +70,9 @@ mod tests {
         let start = Instant::now();
         let mut delay = under_load(start);
         delay.on_submit(Source::peer(7));
-        assert_eq!(delay.delayed_until(1, start), Some(start + INTERVAL));
-        assert_eq!(delay.delayed_until(FULL_COUNT, start), None);
-        assert_eq!(delay.delayed_until(1, start + INTERVAL), None);
+        assert_eq!(delay.delayed_until(1, start), Some(start + BATCH_INTERVAL));
+        assert_eq!(delay.delayed_until(FLUSH_THRESHOLD, start), None);
+        assert_eq!(delay.delayed_until(1, start + BATCH_INTERVAL), None);
         delay.on_block(1);
         assert_eq!(delay.delayed_until(1, start), None);
     }

@@ -55,11 +55,11 @@ const OVERDUE_INTERVAL: Duration = Duration::from_secs(1);
 const OVERDUE_COUNT_MAX: usize = 256;
 
 /// Search for the transactions of a proposed block, which waits for their verification.
-struct DelayedSearch {
+struct PendingSearch {
     transactions: Vec<SignedTransactionId>,
     reply: oneshot::Sender<Vec<Option<FoundTransaction>>>,
     /// Number of leading transactions that have been seen outside the admission queue.
-    settled_count: usize,
+    dequeued_count: usize,
     deadline: Instant,
 }
 
@@ -180,7 +180,7 @@ struct PoolThread {
     waiters: Waiters,
     is_verifying: bool,
     batch_delay: BatchDelay,
-    search: Option<DelayedSearch>,
+    search: Option<PendingSearch>,
     batches: mpsc::Sender<Batch>,
     pending: Arc<PendingFlag>,
     /// Set if no pending transaction fitted into the last block that was built.
@@ -215,7 +215,7 @@ impl PoolThread {
                 () = async { sleep_until(wake.expect("the branch is enabled")).await }, if wake.is_some() => {}
             }
             let now = Instant::now();
-            let deadline = self.continue_search(now);
+            let deadline = self.poll_search(now);
             wake = self.start_verifying(now).await.or(deadline);
         }
     }
@@ -241,13 +241,13 @@ impl PoolThread {
 
     /// Finishes the search once none of its transactions waits for verification, or at its deadline.
     /// Returns the deadline if it goes on.
-    fn continue_search(&mut self, now: Instant) -> Option<Instant> {
+    fn poll_search(&mut self, now: Instant) -> Option<Instant> {
         let search = self.search.as_mut()?;
-        let rest = search.transactions[search.settled_count..].iter();
-        search.settled_count += rest
+        let rest = search.transactions[search.dequeued_count..].iter();
+        search.dequeued_count += rest
             .take_while(|id| self.admission.get(id).is_none())
             .count();
-        if search.settled_count < search.transactions.len() && now < search.deadline {
+        if search.dequeued_count < search.transactions.len() && now < search.deadline {
             return Some(search.deadline);
         }
         self.finish_search();
@@ -372,10 +372,10 @@ impl PoolThread {
                 reply,
             } => {
                 self.finish_search();
-                self.search = Some(DelayedSearch {
+                self.search = Some(PendingSearch {
                     transactions,
                     reply,
-                    settled_count: 0,
+                    dequeued_count: 0,
                     deadline: Instant::now() + timeout,
                 });
             }

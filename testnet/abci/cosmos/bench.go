@@ -129,8 +129,8 @@ func recipient(number int) string {
 	return accountAddress(benchAccount(accountCount/2 + number)).String()
 }
 
-// Returns the transfers that the first validator commits per second: from the first request on or, if that is
-// higher, from the first commit with transfers on, which excludes the latency.
+// Returns committed transfers per second, measured from the first request or the first non-empty block,
+// whichever gives more.
 func runLoad(ctx context.Context, rate, count int) float64 {
 	transfers := make([][]byte, count)
 	for number := range transfers {

@@ -16,8 +16,7 @@ use crate::mempool::pool_transaction::PoolTransaction;
 /// high: all sources together need more memory.
 pub const SOURCE_BYTES_MAX: ByteCount = ByteCount::new(1024 * 1024);
 
-/// The same limit for a peer. Too low, below the unacknowledged transfers that gossip allows: an honest
-/// peer has to send transactions twice.
+/// Maximum queued bytes per peer. Too low, below the gossip window: honest peers retransmit.
 pub const PEER_BYTES_MAX: ByteCount = ByteCount::new(4 * 1024 * 1024);
 
 /// Number of transactions of peers that a batch takes for each one of a client, while both wait. Too low: an
@@ -70,7 +69,7 @@ impl RoundRobin {
         self.clients.pop_front()
     }
 
-    fn ring_of(&mut self, source: Source) -> &mut VecDeque<Source> {
+    fn queue_mut(&mut self, source: Source) -> &mut VecDeque<Source> {
         if source.is_peer() {
             &mut self.peers
         } else {
@@ -160,7 +159,7 @@ impl SourceQueues {
         self.known.insert(id, known);
         let line = self.by_source.entry(source).or_default();
         if line.waiting.is_empty() {
-            self.round_robin.ring_of(source).push_back(source);
+            self.round_robin.queue_mut(source).push_back(source);
         }
         line.bytes += weight(&waiting);
         line.waiting.push_back(waiting);
@@ -195,7 +194,7 @@ impl SourceQueues {
         }
         // The deferred sources come first in the next batch.
         for source in deferred.into_iter().rev() {
-            self.round_robin.ring_of(source).push_front(source);
+            self.round_robin.queue_mut(source).push_front(source);
         }
         let group = |(source, waiting)| Group {
             source,
@@ -221,7 +220,7 @@ impl SourceQueues {
         let line = self.by_source.get_mut(&source)?;
         let waiting = line.waiting.pop_front()?;
         if !line.waiting.is_empty() {
-            self.round_robin.ring_of(source).push_back(source);
+            self.round_robin.queue_mut(source).push_back(source);
         }
         Some((source, waiting))
     }

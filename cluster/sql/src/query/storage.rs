@@ -45,7 +45,7 @@ impl KeyRange {
         }
     }
 
-    /// Returns the key of a range that can contain no other.
+    /// Returns the key if this is a point range.
     pub fn single_key(&self) -> Option<&[u8]> {
         (self.end.strip_suffix(&[0]) == Some(&self.start)).then_some(&self.start)
     }

@@ -3,6 +3,7 @@
 # traffic, compared with the hardware limit, CometBFT and a Cosmos SDK application in the same run. Writes the
 # report to the target directory, and adds the ratios to the benchmark history: bench-network.sh [SECONDS]
 #
+# Run it by `make bench-network`. Each load phase takes SECONDS (30).
 # PYRALOG_BENCH_BIN selects a directory with a built `pyralog-node` and `pyralog-testnet`;
 # PYRALOG_BENCH_COMMIT then names the commit for the history.
 set -euo pipefail

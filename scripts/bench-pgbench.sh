@@ -2,6 +2,7 @@
 # Runs pgbench alternately on Pyralog and on the PostgreSQL server that PGHOST and PGPORT select, both over TCP,
 # and adds the median ratios to the benchmark history: bench-pgbench.sh [SECONDS]
 #
+# Run it by `make bench-pgbench`: it replaces the `pgbench_*` tables of that server. Each run takes SECONDS (10).
 # PYRALOG_BENCH_BIN selects a directory with a built `pyralog`;
 # PYRALOG_BENCH_COMMIT then names the commit for the history.
 set -euo pipefail

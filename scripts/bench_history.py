@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Stores benchmark results with date, commit and CPU, and draws them over time.
 
-  bench_history.py record   add results: lines of measurement, series and value, separated by tabs
+  bench_history.py record   append results from stdin (measurement, series, value; separated by tabs)
+                            to docs/src/benchmarks/results.csv, and draw the chart
   bench_history.py draw     draw the chart again from the stored results
 """
 

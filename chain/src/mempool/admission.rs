@@ -60,6 +60,8 @@ impl Source {
     }
 
     /// Creates the source of a peer; the highest bit of the number is ignored.
+    ///
+    /// Bare integer: this is a constructor, like [`Self::new`].
     pub const fn peer(number: u64) -> Self {
         Self(number | Self::PEER_BIT)
     }

@@ -3,7 +3,7 @@
 
 use borsh::BorshSerialize;
 use pyralog_primitives::action::{Key, Name};
-use pyralog_primitives::codec::{Bytes, List};
+use pyralog_primitives::codec::{Bytes, List, encode_exact};
 use pyralog_primitives::governance::VoteOption;
 use pyralog_primitives::receipt::{Attribute, Event};
 use pyralog_primitives::state::JournalState;
@@ -12,8 +12,6 @@ use pyralog_primitives::{
     Address, Amount, Hash, LeafCount, LeafIndex, ProposalId, RollupAccountId,
 };
 use pyralog_sql::shared::Outcome;
-
-use crate::overlay::encode_exact;
 
 const ACCOUNT: Name = Name::from_static("account");
 const AMOUNT: Name = Name::from_static("amount");

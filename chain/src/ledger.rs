@@ -59,7 +59,7 @@ impl TransactionMetadata {
         let id = transaction.id();
         Self {
             id,
-            signed_id: transaction.signed_id_with(id),
+            signed_id: id.with_signature(&transaction.signature),
             bytes: transaction.encoded_bytes(),
         }
     }

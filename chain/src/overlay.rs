@@ -1,8 +1,7 @@
 //! State overlay: the uncommitted changes of a block over a read-only state.
 
-use borsh::BorshSerialize;
 use pyralog_primitives::Address;
-use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::codec::{Canonical, encode_exact};
 use pyralog_primitives::state::{AccountState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 
@@ -174,13 +173,4 @@ impl<R: StateReader> Overlay<R> {
     pub(crate) fn into_writes(self) -> WriteSet {
         self.writes
     }
-}
-
-/// Encodes a value without spare capacity. `borsh::to_vec` allocates at least 1 KiB, and a transfer keeps five
-/// short values in memory until its block is durable.
-pub(crate) fn encode_exact(value: &impl BorshSerialize) -> Vec<u8> {
-    let length = borsh::object_length(value).expect("lengths are within u32");
-    let mut bytes = Vec::with_capacity(length);
-    borsh::to_writer(&mut bytes, value).expect("writing to a Vec cannot fail");
-    bytes
 }

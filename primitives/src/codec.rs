@@ -49,6 +49,19 @@ pub trait Canonical: BorshSerialize + BorshDeserialize {
     }
 }
 
+/// Returns the length of the encoding without allocating it.
+pub(crate) fn encoded_length(value: &impl BorshSerialize) -> usize {
+    borsh::object_length(value).expect("counting accepts every byte, and lengths are within u32")
+}
+
+/// Encodes a value without spare capacity, for short values that stay in memory.
+/// [`Canonical::encode`] allocates at least 1 KiB.
+pub fn encode_exact(value: &impl BorshSerialize) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(encoded_length(value));
+    borsh::to_writer(&mut bytes, value).expect("writing to a Vec cannot fail");
+    bytes
+}
+
 /// Format version: the first byte of a format that may change. Decoders reject unknown
 /// versions.
 #[derive(

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::action::{ACTION_COUNT_MAX, Action};
 use crate::amount::Amount;
-use crate::codec::{BoundError, Canonical, List, Version, required_option};
+use crate::codec::{BoundError, Canonical, List, Version, encoded_length, required_option};
 use crate::hash::Domain;
 use crate::ids::{GenesisHash, SignedTransactionId, TransactionId};
 use crate::keys::{BadSignature, PublicKey, SecretKey, Signature, WeakKey};
@@ -245,16 +245,7 @@ impl Transaction {
 
     /// Returns the signed id: the hash of the transaction id and the signature.
     pub fn signed_id(&self) -> SignedTransactionId {
-        self.signed_id_with(self.id())
-    }
-
-    /// Same as [`Self::signed_id`], with the transaction id already computed.
-    pub fn signed_id_with(&self, id: TransactionId) -> SignedTransactionId {
-        let mut hasher = Domain::SignedTransaction.hasher();
-        hasher
-            .update(id.get().as_bytes())
-            .update(self.signature.as_bytes());
-        SignedTransactionId::new(hasher.finish())
+        self.id().with_signature(&self.signature)
     }
 
     /// Returns the length of the encoding without allocating it.
@@ -301,7 +292,13 @@ impl Transaction {
     }
 }
 
-/// Returns the length of the encoding without allocating it.
-fn encoded_length(value: &impl BorshSerialize) -> usize {
-    borsh::object_length(value).expect("counting accepts every byte, and lengths are within u32")
+impl TransactionId {
+    /// Returns the signed id of this transaction with `signature`.
+    pub fn with_signature(self, signature: &Signature) -> SignedTransactionId {
+        let mut hasher = Domain::SignedTransaction.hasher();
+        hasher
+            .update(self.get().as_bytes())
+            .update(signature.as_bytes());
+        SignedTransactionId::new(hasher.finish())
+    }
 }

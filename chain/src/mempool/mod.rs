@@ -71,7 +71,7 @@ pub use candidates::{BlockSpace, Candidates, SKIPPED_SENDER_COUNT_MAX};
 pub use expiring_cache::RETENTION_PERIOD;
 pub use pool::{Limits, LimitsError, Mempool};
 pub use pool_transaction::{
-    ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction, WeakPoolTransaction, signed_id,
+    ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction, WeakPoolTransaction,
 };
 pub use priority::{Priority, work_puzzle};
 pub use rejection::Rejection;

@@ -153,7 +153,7 @@ impl PoolTransaction {
         let units = CostUnits::of(bytes, body.compute_max);
         Self(Arc::new(TransactionData {
             id,
-            signed_id: signed_id(id, &transaction.signature),
+            signed_id: id.with_signature(&transaction.signature),
             sender: body.sender.address(),
             bytes,
             units,
@@ -217,15 +217,6 @@ fn encoded_body(message: &SignBytes) -> &[u8] {
     let bytes = message.as_bytes();
     let tag = bytes.iter().position(|byte| *byte == 0);
     &bytes[tag.map_or(0, |end| end + 1)..]
-}
-
-/// Computes [`Transaction::signed_id`] from a known id.
-pub fn signed_id(id: TransactionId, signature: &Signature) -> SignedTransactionId {
-    let mut hasher = Domain::SignedTransaction.hasher();
-    hasher
-        .update(id.get().as_bytes())
-        .update(signature.as_bytes());
-    SignedTransactionId::new(hasher.finish())
 }
 
 fn spends(body: &TransactionBody) -> Option<Amount> {

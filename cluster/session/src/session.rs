@@ -1234,7 +1234,7 @@ impl pyralog_wire::Session for ClientSession {
 
     fn take_settings_changed(&mut self) -> bool {
         let (reported, current) = (self.reported_settings.as_ref(), &self.settings.current);
-        let has_changed = !reported.is_some_and(|reported| reported.is_clone_of(current));
+        let has_changed = !reported.is_some_and(|reported| reported.ptr_eq(current));
         if has_changed {
             self.reported_settings = Some(current.clone());
         }

@@ -325,7 +325,7 @@ impl Settings {
 
     /// Compares shared values by pointer, and roles by value. Equal values that were set
     /// separately count as different.
-    pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
+    pub(crate) fn ptr_eq(&self, other: &Self) -> bool {
         let Self {
             values,
             log_min_duration,
@@ -714,18 +714,18 @@ mod tests {
         let mut settings = settings_of("alice");
         for zone in ["Europe/Paris", "UTC"] {
             let reported = settings.current.clone();
-            assert!(reported.is_clone_of(&settings.current));
+            assert!(reported.ptr_eq(&settings.current));
             settings
                 .set("TimeZone", Some(zone), false, &Catalog::new())
                 .unwrap();
-            assert!(!reported.is_clone_of(&settings.current));
+            assert!(!reported.ptr_eq(&settings.current));
         }
         let reported = settings.current.clone();
         settings.set_signed_tree_head("00".to_owned());
-        assert!(!reported.is_clone_of(&settings.current));
+        assert!(!reported.ptr_eq(&settings.current));
         let reported = settings.current.clone();
         settings.current.role = Some(reported.login_role.clone());
-        assert!(!reported.is_clone_of(&settings.current));
+        assert!(!reported.ptr_eq(&settings.current));
     }
 
     #[test]

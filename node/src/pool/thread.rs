@@ -8,7 +8,7 @@ use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{
     AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace, Included,
     Limits, LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction,
-    Source, Submission, VerifiedBatch, signed_id,
+    Source, Submission, VerifiedBatch,
 };
 use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
@@ -54,8 +54,8 @@ const OVERDUE_INTERVAL: Duration = Duration::from_secs(1);
 /// recover slowly.
 const OVERDUE_COUNT_MAX: usize = 256;
 
-/// Search for the transactions of a proposed block, which waits for their verification.
-struct PendingSearch {
+/// Lookup of the transactions of a proposed block, which waits for their verification.
+struct ProposalLookup {
     transactions: Vec<SignedTransactionId>,
     reply: oneshot::Sender<Vec<Option<FoundTransaction>>>,
     /// Number of leading transactions that have been seen outside the admission queue.
@@ -126,7 +126,7 @@ pub(crate) fn start(
         waiters: Waiters::default(),
         is_verifying: false,
         batch_delay: BatchDelay::default(),
-        search: None,
+        lookup: None,
         batches: batches_in,
         pending: Arc::clone(&pending),
         none_fits: false,
@@ -180,7 +180,7 @@ struct PoolThread {
     waiters: Waiters,
     is_verifying: bool,
     batch_delay: BatchDelay,
-    search: Option<PendingSearch>,
+    lookup: Option<ProposalLookup>,
     batches: mpsc::Sender<Batch>,
     pending: Arc<PendingFlag>,
     /// Set if no pending transaction fitted into the last block that was built.
@@ -215,7 +215,7 @@ impl PoolThread {
                 () = async { sleep_until(wake.expect("the branch is enabled")).await }, if wake.is_some() => {}
             }
             let now = Instant::now();
-            let deadline = self.poll_search(now);
+            let deadline = self.poll_lookup(now);
             wake = self.start_verifying(now).await.or(deadline);
         }
     }
@@ -226,7 +226,7 @@ impl PoolThread {
         if self.is_verifying || count == 0 {
             return None;
         }
-        if self.search.is_none()
+        if self.lookup.is_none()
             && let Some(until) = self.batch_delay.delayed_until(count, now)
         {
             return Some(until);
@@ -239,24 +239,24 @@ impl PoolThread {
         None
     }
 
-    /// Finishes the search once none of its transactions waits for verification, or at its deadline.
+    /// Finishes the lookup once none of its transactions waits for verification, or at its deadline.
     /// Returns the deadline if it goes on.
-    fn poll_search(&mut self, now: Instant) -> Option<Instant> {
-        let search = self.search.as_mut()?;
-        let rest = search.transactions[search.dequeued_count..].iter();
-        search.dequeued_count += rest
+    fn poll_lookup(&mut self, now: Instant) -> Option<Instant> {
+        let lookup = self.lookup.as_mut()?;
+        let rest = lookup.transactions[lookup.dequeued_count..].iter();
+        lookup.dequeued_count += rest
             .take_while(|id| self.admission.get(id).is_none())
             .count();
-        if search.dequeued_count < search.transactions.len() && now < search.deadline {
-            return Some(search.deadline);
+        if lookup.dequeued_count < lookup.transactions.len() && now < lookup.deadline {
+            return Some(lookup.deadline);
         }
-        self.finish_search();
+        self.finish_lookup();
         None
     }
 
-    fn finish_search(&mut self) {
-        if let Some(search) = self.search.take() {
-            let _ = search.reply.send(self.find_all(&search.transactions));
+    fn finish_lookup(&mut self) {
+        if let Some(lookup) = self.lookup.take() {
+            let _ = lookup.reply.send(self.find_all(&lookup.transactions));
         }
     }
 
@@ -371,8 +371,8 @@ impl PoolThread {
                 timeout,
                 reply,
             } => {
-                self.finish_search();
-                self.search = Some(PendingSearch {
+                self.finish_lookup();
+                self.lookup = Some(ProposalLookup {
                     transactions,
                     reply,
                     dequeued_count: 0,
@@ -489,7 +489,7 @@ impl PoolThread {
             let answer = match submission {
                 Submission::Queued { id } | Submission::AlreadyQueued { id } => {
                     // The mempool identifies transactions by body, submitters by signed transaction.
-                    let signed_id = signed_id(id, &signature);
+                    let signed_id = id.with_signature(&signature);
                     self.waiters.add_waiter(signed_id, source, (call, index));
                     continue;
                 }

@@ -1,11 +1,16 @@
 //! Search terms of the event index.
 
+use std::sync::LazyLock;
+
+use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::receipt::{Attribute, Event, Outcome, Receipt};
 
 const TERM_CONTEXT: &str = "pyralog 2026-11-21 store term v1";
 /// Length of a term hash. Too low: different terms collide by chance.
 const TERM_BYTES: usize = 16;
+/// Terminator of a name; names contain no zero byte.
+const END: &[u8] = &[0];
 
 /// Hash of an event name, alone or with one attribute.
 ///
@@ -17,12 +22,23 @@ pub struct SearchTerm([u8; TERM_BYTES]);
 impl SearchTerm {
     /// Returns the term of all events with this name.
     pub fn from_event_name(event: &Name) -> Self {
-        Hasher::new(event).finish()
+        Self::from_parts(&[event.as_str().as_bytes(), END])
     }
 
     /// Returns the term of all events with this name and attribute.
     pub fn from_attribute(event: &Name, attribute: &Name, value: &[u8]) -> Self {
-        Hasher::new(event).with_attribute(attribute, value).finish()
+        let (event, attribute) = (event.as_str().as_bytes(), attribute.as_str().as_bytes());
+        Self::from_parts(&[event, END, attribute, END, value])
+    }
+
+    fn from_parts(parts: &[&[u8]]) -> Self {
+        static KEY: LazyLock<ContextKey> = LazyLock::new(|| hash_derive_key_context(TERM_CONTEXT));
+        let mut hasher = blake3::Hasher::new_from_context_key(&KEY);
+        for part in parts {
+            hasher.update(part);
+        }
+        let hash = hasher.finalize();
+        Self(*hash.as_bytes().first_chunk().expect("a hash is longer"))
     }
 
     pub(crate) fn as_bytes(&self) -> &[u8; TERM_BYTES] {
@@ -31,36 +47,6 @@ impl SearchTerm {
 
     pub(crate) fn from_bytes(bytes: [u8; TERM_BYTES]) -> Self {
         Self(bytes)
-    }
-}
-
-/// Hasher of the parts of a term. Names contain no zero byte, so a zero byte marks their
-/// end.
-struct Hasher(blake3::Hasher);
-
-impl Hasher {
-    fn new(event: &Name) -> Self {
-        thread_local! {
-            static EMPTY: blake3::Hasher = blake3::Hasher::new_derive_key(TERM_CONTEXT);
-        }
-        let mut hasher = EMPTY.with(blake3::Hasher::clone);
-        hasher.update(event.as_str().as_bytes());
-        hasher.update(&[0]);
-        Self(hasher)
-    }
-
-    fn with_attribute(mut self, attribute: &Name, value: &[u8]) -> Self {
-        self.0.update(attribute.as_str().as_bytes());
-        self.0.update(&[0]);
-        self.0.update(value);
-        self
-    }
-
-    fn finish(&self) -> SearchTerm {
-        let hash = self.0.finalize();
-        let mut bytes = [0; TERM_BYTES];
-        bytes.copy_from_slice(&hash.as_bytes()[..TERM_BYTES]);
-        SearchTerm(bytes)
     }
 }
 
@@ -94,6 +80,14 @@ fn push_terms(event: &Event, position: u32, terms: &mut Vec<(SearchTerm, u32)>) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn term_is_a_prefix_of_the_derived_key() {
+        let name = |text| Name::new(text).unwrap();
+        let term = SearchTerm::from_attribute(&name("transfer"), &name("to"), b"value");
+        let hash = blake3::derive_key(TERM_CONTEXT, b"transfer\0to\0value");
+        assert_eq!(term.as_bytes(), &hash[..TERM_BYTES]);
+    }
 
     #[test]
     fn terms_with_any_different_part_differ() {

@@ -103,29 +103,50 @@ pub(crate) fn encode_header(height: Height, salt: &Salt) -> (Vec<u8>, ChecksumKe
     (header, checks)
 }
 
-/// Encodes the entry that starts another height in the same file.
-pub(crate) fn encode_new_height(height: Height) -> Vec<u8> {
-    let mut body = NEW_HEIGHT_MARKER.to_le_bytes().to_vec();
-    body.extend(height.get().to_le_bytes());
-    body
-}
+/// Frame that is being written: space for its head, then its body.
+#[derive(Debug)]
+pub(crate) struct FrameBuffer(Vec<u8>);
 
-/// Appends a record to the body of a frame.
-pub(crate) fn push_record(body: &mut Vec<u8>, record: &[u8]) {
-    body.extend(as_u32(record.len()).to_le_bytes());
-    body.extend_from_slice(record);
-}
+impl FrameBuffer {
+    pub(crate) fn new() -> Self {
+        Self(vec![0; FRAME_HEAD_BYTES])
+    }
 
-/// Encodes a frame for this offset of the log.
-pub(crate) fn encode_frame(checks: &ChecksumKey, at: usize, body: &[u8]) -> Vec<u8> {
-    let length = as_u32(body.len()).to_le_bytes();
-    let head = checks.head_checksum(at, length);
-    let mut frame = Vec::with_capacity(FRAME_HEAD_BYTES + body.len());
-    frame.extend(length);
-    frame.extend(head);
-    frame.extend(checks.body_checksum(head, body));
-    frame.extend_from_slice(body);
-    frame
+    /// Returns the length of the frame with its head.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Reports whether the frame has no entries.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.len() == FRAME_HEAD_BYTES
+    }
+
+    /// Appends the entry that starts another height in the same file.
+    pub(crate) fn push_new_height(&mut self, height: Height) {
+        self.0.extend(NEW_HEIGHT_MARKER.to_le_bytes());
+        self.0.extend(height.get().to_le_bytes());
+    }
+
+    /// Appends a record of `length` bytes, which `write` appends to its argument.
+    pub(crate) fn push_record(&mut self, length: usize, write: impl FnOnce(&mut Vec<u8>)) {
+        let end = self.len() + LENGTH_BYTES + length;
+        self.0.reserve(LENGTH_BYTES + length);
+        self.0.extend(as_u32(length).to_le_bytes());
+        write(&mut self.0);
+        assert_eq!(self.len(), end, "a record has its declared length");
+    }
+
+    /// Returns the frame for this offset of the log.
+    pub(crate) fn finish(mut self, key: &ChecksumKey, at: usize) -> Vec<u8> {
+        let (head, body) = self.0.split_at_mut(FRAME_HEAD_BYTES);
+        let length = as_u32(body.len()).to_le_bytes();
+        let checksum = key.head_checksum(at, length);
+        head.copy_from_slice(
+            &[&length[..], &checksum, &key.body_checksum(checksum, body)].concat(),
+        );
+        self.0
+    }
 }
 
 /// Content of a log file.

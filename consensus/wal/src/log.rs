@@ -5,9 +5,8 @@ use pyralog_primitives::{ByteCount, Height};
 
 use crate::error::{OpenError, WalError};
 use crate::frame::{
-    ChecksumKey, FILE_BYTES_MAX, FRAME_HEAD_BYTES, HEADER_BYTES, LENGTH_BYTES, LOG_BYTES_MAX,
-    OBSOLETE_BYTES_MAX, RECORD_BYTES_MAX, RECORD_COUNT_MAX, Salt, byte_count, encode_frame,
-    encode_header, encode_new_height, push_record, read,
+    ChecksumKey, FILE_BYTES_MAX, FrameBuffer, HEADER_BYTES, LENGTH_BYTES, LOG_BYTES_MAX,
+    OBSOLETE_BYTES_MAX, RECORD_BYTES_MAX, RECORD_COUNT_MAX, Salt, byte_count, encode_header, read,
 };
 
 /// The write-ahead log of one height. See the [crate].
@@ -29,8 +28,8 @@ struct CurrentHeight {
     /// End of the durable frames.
     end: usize,
     records: usize,
-    /// Body of the next frame.
-    body: Vec<u8>,
+    /// Entries that are not written yet.
+    frame: FrameBuffer,
 }
 
 /// Content of a log when it was opened.
@@ -70,7 +69,7 @@ impl<D: Disk> Wal<D> {
             start_height: found.begin,
             end: found.end,
             records: found.records.len(),
-            body: Vec::new(),
+            frame: FrameBuffer::new(),
         };
         let recovered = Recovered {
             height: Some(found.height),
@@ -105,7 +104,8 @@ impl<D: Disk> Wal<D> {
             current.height = height;
             current.start_height = current.end;
             current.records = 0;
-            current.body = encode_new_height(height);
+            current.frame = FrameBuffer::new();
+            current.frame.push_new_height(height);
             return Ok(());
         }
         let (header, checks) = encode_header(height, &self.salt);
@@ -117,27 +117,40 @@ impl<D: Disk> Wal<D> {
             start_height: HEADER_BYTES,
             end: HEADER_BYTES,
             records: 0,
-            body: Vec::new(),
+            frame: FrameBuffer::new(),
         });
         Ok(())
     }
 
     /// Appends a record. Durable only after a [`Self::sync`].
     pub fn append(&mut self, record: &[u8]) -> Result<(), WalError> {
+        self.append_with(record.len(), |frame| frame.extend_from_slice(record))
+    }
+
+    /// Same as [`Self::append`], but `write` encodes the record directly into the write buffer.
+    ///
+    /// # Panics
+    ///
+    /// If `write` does not append exactly `length` bytes.
+    pub fn append_with(
+        &mut self,
+        length: usize,
+        write: impl FnOnce(&mut Vec<u8>),
+    ) -> Result<(), WalError> {
         self.check_not_poisoned()?;
         let current = self.current.as_mut().ok_or(WalError::NoHeight)?;
-        if record.len() > RECORD_BYTES_MAX {
+        if length > RECORD_BYTES_MAX {
             return Err(WalError::RecordTooLong {
-                bytes: byte_count(record.len()),
+                bytes: byte_count(length),
                 bytes_max: byte_count(RECORD_BYTES_MAX),
             });
         }
-        let end = current.end + FRAME_HEAD_BYTES + current.body.len() + LENGTH_BYTES + record.len();
+        let end = current.end + current.frame.len() + LENGTH_BYTES + length;
         if end - current.start_height > LOG_BYTES_MAX || current.records == RECORD_COUNT_MAX {
             let height = current.height;
             return Err(WalError::Full { height });
         }
-        push_record(&mut current.body, record);
+        current.frame.push_record(length, write);
         current.records += 1;
         Ok(())
     }
@@ -148,12 +161,12 @@ impl<D: Disk> Wal<D> {
         let Some(current) = &mut self.current else {
             return Ok(());
         };
-        if current.body.is_empty() {
+        if current.frame.is_empty() {
             return Ok(());
         }
-        let frame = encode_frame(&current.checksum_key, current.end, &current.body);
+        let frame = std::mem::replace(&mut current.frame, FrameBuffer::new());
+        let frame = frame.finish(&current.checksum_key, current.end);
         current.end += frame.len();
-        current.body.clear();
         let written = self.disk.append(&frame).and_then(|()| self.disk.sync());
         self.poison_unless(written)
     }

@@ -251,14 +251,17 @@ impl<D: Disk> ConsensusLogs<D> {
         if let Some(full) = &self.full_error {
             return Err(full.clone());
         }
-        let bytes = borsh::to_vec(&entry);
-        let bytes = bytes.expect("writing to memory cannot fail, and all lengths fit u32");
+        let length = borsh::object_length(&entry).expect("all lengths fit u32");
         let log = &mut self.by_parity[index];
-        let appended = log.wal.append(&bytes);
+        let appended = log.wal.append_with(length, |frame| {
+            entry
+                .serialize(frame)
+                .expect("writing to memory cannot fail");
+        });
         match &appended {
             Ok(()) => {
                 self.unsynced[index] = true;
-                log.bytes += bytes.len();
+                log.bytes += length;
             }
             Err(error @ (WalError::Full { .. } | WalError::RecordTooLong { .. })) => {
                 self.full_error = Some(error.clone());

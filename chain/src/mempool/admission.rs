@@ -246,7 +246,12 @@ impl AdmissionQueue {
 
     /// Returns the number of queued transactions, without those in batches.
     pub fn waiting_count(&self) -> usize {
-        self.queues.waiting_count()
+        self.queues.waiting_count(|_| true)
+    }
+
+    /// Same as [`Self::waiting_count`], for the transactions of peers.
+    pub fn waiting_peer_count(&self) -> usize {
+        self.queues.waiting_count(Source::is_peer)
     }
 
     /// Reports whether this signature was recently found valid, here or through

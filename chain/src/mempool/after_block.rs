@@ -100,33 +100,36 @@ impl Mempool {
         })
     }
 
+    /// Reads the changed accounts of senders with pending transactions, ordered by address.
     fn read_touched<A: Accounts>(
         &self,
         tip: &NewTip<'_>,
         accounts: &A,
-    ) -> Result<BTreeMap<Address, AccountState>, A::Error> {
-        let senders = tip.included.iter().map(|included| &included.sender);
-        let mut read = BTreeMap::new();
-        for address in tip.touched.iter().chain(senders) {
-            if self.senders.contains_key(address) && !read.contains_key(address) {
-                read.insert(*address, accounts.account(address)?);
-            }
-        }
-        Ok(read)
+    ) -> Result<Vec<(Address, AccountState)>, A::Error> {
+        let senders = tip.included.iter().map(|included| included.sender);
+        let mut addresses: Vec<Address> = tip.touched.iter().copied().chain(senders).collect();
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses.retain(|address| self.senders.contains_key(address));
+        let read = |address| Ok((address, accounts.account(&address)?));
+        addresses.into_iter().map(read).collect()
     }
 
     fn apply_tip(
         &mut self,
         tip: &NewTip<'_>,
-        read: BTreeMap<Address, AccountState>,
+        read: Vec<(Address, AccountState)>,
     ) -> Vec<RemovedTransaction> {
         self.height = tip.height;
         self.indexes.set_base_fee(tip.base_fee);
-        let mut removed = Vec::new();
+        let mut removed = Vec::with_capacity(tip.included.len());
         for included in tip.included {
-            removed.extend(self.remove_included(included));
+            self.remove_included(included, &mut removed);
         }
         for (sender, account) in read {
+            if !self.senders.contains_key(&sender) {
+                continue;
+            }
             self.set_account(sender, account);
             removed.extend(self.remove_used_nonces(sender, account.nonce));
             removed.extend(
@@ -141,19 +144,19 @@ impl Mempool {
 
     /// Records the inclusion, also of transactions that were not pending here, and
     /// removes the pending transaction with the same sender and nonce.
-    fn remove_included(&mut self, included: &Included) -> Vec<RemovedTransaction> {
+    fn remove_included(&mut self, included: &Included, removed: &mut Vec<RemovedTransaction>) {
         let Included {
             id,
             sender,
             nonce,
             height,
         } = *included;
-        let mut left = vec![RemovedTransaction {
+        removed.push(RemovedTransaction {
             id,
             reason: RemovalReason::Included { height },
-        }];
+        });
         let loser = self.remove(sender, nonce).map(|taken| taken.id());
-        left.extend(
+        removed.extend(
             loser
                 .filter(|loser| *loser != id)
                 .map(|loser| RemovedTransaction {
@@ -161,7 +164,6 @@ impl Mempool {
                     reason: RemovalReason::Replaced { by: id },
                 }),
         );
-        left
     }
 
     /// Removes transactions whose nonces are below the account's next nonce.

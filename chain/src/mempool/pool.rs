@@ -3,7 +3,7 @@
 //! All other modules change it only through [`Mempool::put`] and [`Mempool::remove`],
 //! which keep queues, indexes and totals consistent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use pyralog_primitives::state::AccountState;
@@ -98,7 +98,8 @@ pub struct Mempool {
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
-    pub(super) senders: BTreeMap<Address, Queue>,
+    /// Boxed, because the map moves its values at each insertion and removal.
+    pub(super) senders: BTreeMap<Address, Box<Queue>>,
     ids: Lookup<IdKey, (Address, Nonce)>,
     /// Transactions by id of body and signature, as listed in blocks.
     signed_ids: Lookup<IdKey, PoolTransaction>,
@@ -271,7 +272,7 @@ impl Mempool {
 
     /// Iterates over all pending transactions, by sender, then by nonce.
     pub fn pending(&self) -> impl Iterator<Item = &PoolTransaction> {
-        let entries = self.senders.values().flat_map(Queue::entries);
+        let entries = self.senders.values().flat_map(|queue| queue.entries());
         entries.map(|entry| &entry.transaction)
     }
 
@@ -290,19 +291,22 @@ impl Mempool {
         let queue = self
             .senders
             .entry(sender)
-            .or_insert_with(|| Queue::new(account));
+            .or_insert_with(|| Box::new(Queue::new(account)));
         queue.insert(entry);
         refresh(&mut self.indexes, sender, queue);
     }
 
     /// Removes the transaction with this sender and nonce.
     pub(super) fn remove(&mut self, sender: Address, nonce: Nonce) -> Option<RemovedEntry> {
-        let queue = self.senders.get_mut(&sender)?;
+        let btree_map::Entry::Occupied(mut occupied) = self.senders.entry(sender) else {
+            return None;
+        };
+        let queue = occupied.get_mut();
         let entry = queue.remove(nonce)?;
         let account = queue.account;
         refresh(&mut self.indexes, sender, queue);
         if queue.entries().is_empty() {
-            self.senders.remove(&sender);
+            occupied.remove();
         }
         let checked = &entry.transaction;
         self.weight -= checked.weight().get();

@@ -10,6 +10,7 @@
 use std::time::Duration;
 
 use pyralog_chain::mempool::Source;
+use pyralog_primitives::batch::BATCH_COUNT_MAX;
 use tokio::time::Instant;
 
 use super::COMETBFT_SOURCE;
@@ -20,14 +21,22 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(25);
 /// Batch size from which there is no delay. Too low: batches are small. Too high: the verifier
 /// idles under load.
 const FLUSH_THRESHOLD: usize = 512;
+/// Room in a batch besides the queued transactions of peers, while peers gossip. Too low: batches
+/// are small. Too high: the node admits more than its peers can verify before the next proposal.
+const CLIENT_COUNT_MAX: usize = 256;
+/// Time after a gossiped transaction for which [`CLIENT_COUNT_MAX`] applies. Too low: it lapses
+/// between two batches of a peer. Too high: batches stay small after gossip has ended.
+const CLIENT_LIMIT_DURATION: Duration = Duration::from_secs(1);
 
-/// Start time of the next batch. See the [module](self).
+/// Start time and size of the next batch. See the [module](self).
 #[derive(Default)]
 pub(super) struct BatchDelay {
     is_under_load: bool,
     /// Set if a caller waits for a transaction that was submitted since the last batch.
     has_waiting_caller: bool,
     last_batch: Option<Instant>,
+    /// Time of the last submission by a peer.
+    last_gossip: Option<Instant>,
 }
 
 impl BatchDelay {
@@ -35,7 +44,10 @@ impl BatchDelay {
         self.is_under_load = transaction_count > 1;
     }
 
-    pub(super) fn on_submit(&mut self, source: Source) {
+    pub(super) fn on_submit(&mut self, source: Source, now: Instant) {
+        if source.is_peer() {
+            self.last_gossip = Some(now);
+        }
         // CometBFT sends its next transaction only after the response.
         self.has_waiting_caller |= !source.is_peer() || source == COMETBFT_SOURCE;
     }
@@ -43,6 +55,16 @@ impl BatchDelay {
     pub(super) const fn on_batch(&mut self, now: Instant) {
         self.has_waiting_caller = false;
         self.last_batch = Some(now);
+    }
+
+    /// Returns the size limit of the next batch, if `peer_count` transactions of peers are queued.
+    pub(super) fn count_max(&self, peer_count: usize, now: Instant) -> usize {
+        match self.last_gossip {
+            Some(at) if now < at + CLIENT_LIMIT_DURATION => {
+                BATCH_COUNT_MAX.min(peer_count + CLIENT_COUNT_MAX)
+            }
+            _ => BATCH_COUNT_MAX,
+        }
     }
 
     /// Returns the time until which `count` queued transactions wait, or `None` if they are due.
@@ -69,7 +91,7 @@ mod tests {
     fn only_small_batches_under_load_are_delayed() {
         let start = Instant::now();
         let mut delay = under_load(start);
-        delay.on_submit(Source::peer(7));
+        delay.on_submit(Source::peer(7), start);
         assert_eq!(delay.delayed_until(1, start), Some(start + BATCH_INTERVAL));
         assert_eq!(delay.delayed_until(FLUSH_THRESHOLD, start), None);
         assert_eq!(delay.delayed_until(1, start + BATCH_INTERVAL), None);
@@ -78,11 +100,24 @@ mod tests {
     }
 
     #[test]
+    fn clients_fill_a_batch_only_without_gossip() {
+        let start = Instant::now();
+        let mut delay = BatchDelay::default();
+        delay.on_submit(Source::new(7), start);
+        assert_eq!(delay.count_max(0, start), BATCH_COUNT_MAX);
+        delay.on_submit(Source::peer(7), start);
+        assert_eq!(delay.count_max(10, start), 10 + CLIENT_COUNT_MAX);
+        assert_eq!(delay.count_max(BATCH_COUNT_MAX, start), BATCH_COUNT_MAX);
+        let later = start + CLIENT_LIMIT_DURATION;
+        assert_eq!(delay.count_max(0, later), BATCH_COUNT_MAX);
+    }
+
+    #[test]
     fn clients_and_cometbft_are_not_delayed() {
         let start = Instant::now();
         for source in [Source::new(7), COMETBFT_SOURCE] {
             let mut delay = under_load(start);
-            delay.on_submit(source);
+            delay.on_submit(source, start);
             assert_eq!(delay.delayed_until(1, start), None);
             delay.on_batch(start);
             assert!(delay.delayed_until(1, start).is_some());

@@ -12,8 +12,8 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, Amount, ByteCount, Nonce, SignedTransactionId, TransactionId};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use super::SUBMITTED_BYTES_MAX;
 use super::thread::MempoolUpdate;
+use super::{CLIENT_BYTES_MAX, SUBMITTED_BYTES_MAX};
 
 /// Requests of clients and peers.
 pub(super) enum ClientRequest {
@@ -127,11 +127,14 @@ impl PoolHandle {
         urgent: mpsc::Sender<ChainRequest>,
         pending: Arc<PendingFlag>,
     ) -> Self {
-        let room = usize::try_from(SUBMITTED_BYTES_MAX.get()).unwrap_or(usize::MAX);
+        let budget = |bytes: ByteCount| {
+            let permits = usize::try_from(bytes.get()).unwrap_or(usize::MAX);
+            Arc::new(Semaphore::new(permits))
+        };
         Self {
             client_requests: ordinary,
             chain_requests: urgent,
-            byte_budgets: [room; 2].map(|room| Arc::new(Semaphore::new(room))),
+            byte_budgets: [CLIENT_BYTES_MAX, SUBMITTED_BYTES_MAX].map(budget),
             pending,
         }
     }
@@ -148,7 +151,7 @@ impl PoolHandle {
         let stopping = || vec![SubmitResult::Failed(SubmitError::Stopping); count];
         // A submission larger than the budget reserves all of it; otherwise it could
         // never succeed.
-        let bytes = bytes.min(SUBMITTED_BYTES_MAX);
+        let bytes = bytes.min(budget_bytes(source));
         let permits = u32::try_from(bytes.get()).unwrap_or(u32::MAX);
         let room = Arc::clone(self.byte_budget(source));
         let room = room
@@ -169,7 +172,7 @@ impl PoolHandle {
 
     /// Reports whether a submission of this total size would be processed now.
     pub(crate) fn has_capacity(&self, source: Source, bytes: ByteCount) -> bool {
-        let bytes = bytes.min(SUBMITTED_BYTES_MAX);
+        let bytes = bytes.min(budget_bytes(source));
         self.byte_budget(source).available_permits() as u64 >= bytes.get()
     }
 
@@ -274,6 +277,15 @@ impl PoolHandle {
     /// Waits until a block could include a pending transaction.
     pub(crate) async fn wait_for_pending(&self) {
         self.pending.changed.notified().await;
+    }
+}
+
+/// Returns the size of the byte budget of a source.
+const fn budget_bytes(source: Source) -> ByteCount {
+    if source.is_peer() {
+        SUBMITTED_BYTES_MAX
+    } else {
+        CLIENT_BYTES_MAX
     }
 }
 

@@ -13,7 +13,6 @@ use pyralog_chain::mempool::{
 use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
 use pyralog_genesis::Parameters;
-use pyralog_primitives::batch::BATCH_COUNT_MAX;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::WriteSet;
@@ -231,8 +230,11 @@ impl PoolThread {
         {
             return Some(until);
         }
+        let count_max = self
+            .batch_delay
+            .count_max(self.admission.waiting_peer_count(), now);
         self.batch_delay.on_batch(now);
-        let batch = self.admission.take_batch(BATCH_COUNT_MAX, &self.pool);
+        let batch = self.admission.take_batch(count_max, &self.pool);
         self.is_verifying = true;
         // If the verifier has panicked, the node has noticed and is stopping.
         let _ = self.batches.send(batch).await;
@@ -478,7 +480,7 @@ impl PoolThread {
         call: u64,
     ) -> Result<(), Halt> {
         let now = Clock::now();
-        self.batch_delay.on_submit(source);
+        self.batch_delay.on_submit(source, Instant::now());
         for (index, transaction) in transactions.into_iter().enumerate() {
             let signature = transaction.signature;
             let precheck = self.pool.precheck(&transaction, &self.accounts);

@@ -84,7 +84,7 @@ impl Waiters {
 
     /// Delivers an outcome to all submissions that wait for it.
     pub(super) fn deliver(&mut self, outcome: &AdmissionOutcome) {
-        let Some(waiting) = self.by_transaction.remove(&outcome.signed_id) else {
+        let Some(mut waiting) = self.by_transaction.remove(&outcome.signed_id) else {
             return;
         };
         // An unverified transaction stays queued for other submitters of the same one.
@@ -94,13 +94,12 @@ impl Waiters {
             | AdmissionResult::Known
             | AdmissionResult::Rejected(_) => true,
         };
-        let (told, left): (Vec<Waiter>, Vec<Waiter>) = waiting.into_iter().partition(is_for);
-        if !left.is_empty() {
-            self.by_transaction.insert(outcome.signed_id, left);
+        for waiter in waiting.extract_if(.., |waiter| is_for(waiter)) {
+            let result = to_submit_result(outcome.id, &outcome.result);
+            self.set_result(waiter.submission_id, waiter.index, result);
         }
-        for waiter in told {
-            let answer = to_submit_result(outcome.id, &outcome.result);
-            self.set_result(waiter.submission_id, waiter.index, answer);
+        if !waiting.is_empty() {
+            self.by_transaction.insert(outcome.signed_id, waiting);
         }
     }
 

@@ -10,8 +10,8 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 
 use crate::message::{
-    BatchAck, BatchId, BatchIndex, IDS_COUNT_MAX, IN_FLIGHT_COUNT_MAX, OutgoingMessage, ShortId,
-    Submission, TxMessage,
+    BATCH_TRANSACTION_COUNT_MAX, BatchAck, BatchId, BatchIndex, IDS_COUNT_MAX, IN_FLIGHT_COUNT_MAX,
+    OutgoingMessage, ShortId, Submission, TxMessage,
 };
 use crate::outbox::{BatchBuilder, Outbox, Position, QueuedTransaction};
 use crate::recent::RecentIds;
@@ -19,7 +19,7 @@ use crate::recent::RecentIds;
 /// Number of unacknowledged bytes at which a peer gets no further batch. Too low: a peer with
 /// a high latency waits for each batch. Too high: transactions are in a block before the
 /// peer reads them.
-pub const IN_FLIGHT_BYTES_MAX: u64 = 256 * 1024;
+pub const IN_FLIGHT_BYTES_MAX: u64 = 512 * 1024;
 /// Maximum number of attempts to send a transaction to a peer that asks for a retry.
 pub const ATTEMPT_COUNT_MAX: u32 = 16;
 /// Delay before a retryable transaction is sent again. Too low: the mempool of the peer is
@@ -130,6 +130,8 @@ struct Peer {
     outgoing: Vec<TxMessage>,
     /// Acknowledgements to send.
     acks: Vec<BatchAck>,
+    /// Number of its transactions that have arrived since the last acknowledgement.
+    received_count: usize,
     /// Time at which the acknowledgements are sent.
     send_acks_at: Option<Instant>,
 }
@@ -174,6 +176,7 @@ impl TxGossip {
             penalized_until: None,
             outgoing: Vec::new(),
             acks: Vec::new(),
+            received_count: 0,
             send_acks_at: None,
         };
         self.peers.insert(peer, peer_state);
@@ -257,6 +260,7 @@ impl TxGossip {
         if unacknowledged_count >= IN_FLIGHT_COUNT_MAX || !peer.submitted.insert(batch) {
             return None;
         }
+        peer.received_count += transactions.len();
         let ids: Vec<ShortId> = transactions
             .iter()
             .map(|one| one.signed_id().into())
@@ -301,11 +305,9 @@ impl TxGossip {
             retryable: List::new(retryable).expect("a batch has the same limit"),
         });
         // Without a delay if many are pending, because the peer may be at its limit.
-        let delay = if peer.acks.len() * 2 < IN_FLIGHT_COUNT_MAX {
-            ACK_DELAY
-        } else {
-            Duration::ZERO
-        };
+        let is_urgent = peer.acks.len() * 2 >= IN_FLIGHT_COUNT_MAX
+            || peer.received_count >= BATCH_TRANSACTION_COUNT_MAX;
+        let delay = if is_urgent { Duration::ZERO } else { ACK_DELAY };
         let at = peer.send_acks_at.get_or_insert(now + delay);
         *at = (*at).min(now + delay).max(penalized_until);
     }
@@ -575,6 +577,7 @@ impl Peer {
         let outgoing = self.outgoing.pop();
         outgoing.or_else(|| {
             self.send_acks_at.take_if(|at| *at <= now)?;
+            self.received_count = 0;
             // There are never more: further batches are dropped until these are
             // acknowledged.
             let acks: Vec<BatchAck> = self.acks.drain(..).take(IN_FLIGHT_COUNT_MAX).collect();

@@ -17,7 +17,7 @@ use crate::mempool::pool_transaction::PoolTransaction;
 pub const SOURCE_BYTES_MAX: ByteCount = ByteCount::new(1024 * 1024);
 
 /// Maximum queued bytes per peer. Too low, below the gossip window: honest peers retransmit.
-pub const PEER_BYTES_MAX: ByteCount = ByteCount::new(4 * 1024 * 1024);
+pub const PEER_BYTES_MAX: ByteCount = ByteCount::new(8 * 1024 * 1024);
 
 /// Number of transactions of peers that a batch takes for each one of a client, while both wait. Too low: an
 /// overloaded node accepts new transactions while it lacks those of the next block, which it then fetches and
@@ -115,8 +115,10 @@ impl SourceQueues {
         }
     }
 
-    pub(super) fn waiting_count(&self) -> usize {
-        self.by_source.values().map(|line| line.waiting.len()).sum()
+    pub(super) fn waiting_count(&self, is_counted: impl Fn(Source) -> bool) -> usize {
+        let queues = self.by_source.iter();
+        let counted = queues.filter(|(source, _)| is_counted(**source));
+        counted.map(|(_, queue)| queue.waiting.len()).sum()
     }
 
     /// Returns an unverified transaction that is queued or in a batch.

@@ -21,7 +21,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(25);
 /// Batch size from which there is no delay. Too low: batches are small. Too high: the verifier
 /// idles under load.
 const FLUSH_THRESHOLD: usize = 512;
-/// Room in a batch besides the queued transactions of peers, while peers gossip. Too low: batches
+/// Batch capacity beyond the queued transactions of peers, while peers gossip. Too low: batches
 /// are small. Too high: the node admits more than its peers can verify before the next proposal.
 const CLIENT_COUNT_MAX: usize = 256;
 /// Time after a gossiped transaction for which [`CLIENT_COUNT_MAX`] applies. Too low: it lapses

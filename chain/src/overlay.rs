@@ -123,16 +123,15 @@ impl<R: StateReader> Overlay<R> {
     }
 
     pub(crate) fn set(&mut self, key: StateKey, value: Option<StateValue>) {
-        let before = match self.writes.get(&key) {
+        self.bytes += change_bytes(&key, value.as_ref());
+        let before = match self.writes.replace(key.clone(), value) {
             Some(write) => {
-                self.bytes -= change_bytes(&key, write);
-                PreviousWrite::Write(write.cloned())
+                self.bytes -= change_bytes(&key, write.as_ref());
+                PreviousWrite::Write(write)
             }
             None => PreviousWrite::Nothing,
         };
-        self.bytes += change_bytes(&key, value.as_ref());
-        self.undo_log.push((key.clone(), before));
-        self.writes.set(key, value);
+        self.undo_log.push((key, before));
     }
 
     pub(crate) fn put(&mut self, key: StateKey, value: &impl Canonical) {

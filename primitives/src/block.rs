@@ -15,10 +15,10 @@ use crate::ids::{
     BlockId, CertificateHash, GenesisHash, ParametersHash, SignedTransactionId, StateRoot,
 };
 use crate::keys::{Address, Signature};
-use crate::merkle::{MerkleRoot, merkle_root};
+use crate::merkle::{MerkleRoot, encoded_root, merkle_root};
 use crate::mining::{MiningJob, WorkSeal};
 use crate::numbers::{Height, TimestampMs, WorkNonce};
-use crate::receipt::{Receipt, ReceiptSummary};
+use crate::receipt::{Receipt, summarize_receipts};
 use crate::sign_bytes::{Purpose, SignBytes};
 use crate::transaction::Transaction;
 use crate::vote::Evidence;
@@ -286,16 +286,10 @@ pub fn tx_root(ids: impl IntoIterator<Item = SignedTransactionId>) -> MerkleRoot
 
 /// Returns the Merkle root of a block's receipts, for the header of its child.
 pub fn receipts_root(receipts: &[Receipt]) -> MerkleRoot {
-    let summaries: Vec<ReceiptSummary> = receipts.iter().map(Receipt::summary).collect();
-    encoded_root(&summaries)
+    encoded_root(&summarize_receipts(receipts))
 }
 
 /// Returns the Merkle root of a block's evidence.
 pub fn evidence_root(evidence: &[Evidence]) -> MerkleRoot {
     encoded_root(evidence)
-}
-
-fn encoded_root<T: Canonical>(items: &[T]) -> MerkleRoot {
-    let encoded: Vec<Vec<u8>> = items.iter().map(Canonical::encode).collect();
-    merkle_root(encoded.iter().map(Vec::as_slice))
 }

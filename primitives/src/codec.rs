@@ -8,6 +8,8 @@
 //! - decoding allocates in proportion to the bytes already read, never according to a
 //!   length prefix alone.
 
+mod small_bytes;
+
 use std::fmt;
 use std::io::{Error, ErrorKind, Read, Write};
 use std::marker::PhantomData;
@@ -16,6 +18,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::JsonSchema;
 use serde::de::{SeqAccess, Visitor};
 
+use self::small_bytes::SmallBytes;
 use crate::schema::{self, json_schema_as};
 use crate::text::{HexError, decode_hex, encode_hex, json_as_text};
 
@@ -226,8 +229,8 @@ impl<T: BorshDeserialize, const MAX: usize> BorshDeserialize for List<T, MAX> {
     fn deserialize_reader<R: Read>(reader: &mut R) -> std::io::Result<Self> {
         let count = read_count("list", MAX, reader)?;
         // Do not reserve memory for the claimed count: allocate only for items actually
-        // read.
-        let mut items = Vec::new();
+        // read. Most lists have one item, and an empty `Vec` would grow to four.
+        let mut items = Vec::with_capacity(count.min(1));
         for _ in 0..count {
             items.push(T::deserialize_reader(reader)?);
         }
@@ -294,18 +297,18 @@ where
 
 /// Byte string of at most `MAX` bytes; hex in JSON.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct Bytes<const MAX: usize>(Vec<u8>);
+pub struct Bytes<const MAX: usize>(SmallBytes);
 
 impl<const MAX: usize> Bytes<MAX> {
     /// Creates a byte string; fails if it is too long.
     pub fn new(bytes: Vec<u8>) -> Result<Self, BoundError> {
         check_count("byte string", bytes.len(), MAX)?;
-        Ok(Self(bytes))
+        Ok(Self(bytes.into()))
     }
 
     /// Returns the bytes as a vector.
     pub fn into_vec(self) -> Vec<u8> {
-        self.0
+        self.0.into_vec()
     }
 }
 
@@ -350,7 +353,7 @@ impl<const MAX: usize> std::str::FromStr for Bytes<MAX> {
 
 impl<const MAX: usize> BorshSerialize for Bytes<MAX> {
     fn serialize<W: Write>(&self, writer: &mut W) -> std::io::Result<()> {
-        self.0.serialize(writer)
+        <[u8]>::serialize(self, writer)
     }
 }
 
@@ -360,7 +363,7 @@ impl<const MAX: usize> BorshDeserialize for Bytes<MAX> {
         let mut bytes = Vec::new();
         reader.take(count as u64).read_to_end(&mut bytes)?;
         if bytes.len() == count {
-            Ok(Self(bytes))
+            Ok(Self(bytes.into()))
         } else {
             Err(ErrorKind::UnexpectedEof.into())
         }

@@ -11,7 +11,7 @@ use crate::action::{KEY_BYTES_MAX, NAME_BYTES_MAX, Name};
 use crate::amount::Amount;
 use crate::codec::{Bytes, Canonical, List};
 use crate::ids::TransactionId;
-use crate::merkle::{MerkleRoot, merkle_root};
+use crate::merkle::{MerkleRoot, encoded_root, encoded_roots};
 use crate::numbers::{Compute, FailureCode};
 
 /// Maximum number of events of a transaction. Too low: a full batch of actions cannot
@@ -188,12 +188,20 @@ impl Canonical for ReceiptSummary {
 impl Receipt {
     /// Returns the summary to which a block commits.
     pub fn summary(&self) -> ReceiptSummary {
+        self.summary_with(encoded_root(self.events()))
+    }
+
+    /// Returns the events; a failed transaction has none.
+    fn events(&self) -> &[Event] {
+        match &self.outcome {
+            Outcome::Applied { events } => events,
+            Outcome::Failed { .. } => &[],
+        }
+    }
+
+    fn summary_with(&self, events_root: MerkleRoot) -> ReceiptSummary {
         let outcome = match &self.outcome {
-            Outcome::Applied { events } => {
-                let encoded: Vec<Vec<u8>> = events.iter().map(Canonical::encode).collect();
-                let events_root = merkle_root(encoded.iter().map(Vec::as_slice));
-                OutcomeSummary::Applied { events_root }
-            }
+            Outcome::Applied { .. } => OutcomeSummary::Applied { events_root },
             Outcome::Failed { action, code } => OutcomeSummary::Failed {
                 action: *action,
                 code: *code,
@@ -206,4 +214,13 @@ impl Receipt {
             outcome,
         }
     }
+}
+
+/// Returns [`Receipt::summary`] of each receipt. Hashes all their events together.
+pub(crate) fn summarize_receipts(receipts: &[Receipt]) -> Vec<ReceiptSummary> {
+    let roots = encoded_roots(receipts.iter().map(Receipt::events));
+    let pairs = receipts.iter().zip(roots);
+    pairs
+        .map(|(receipt, root)| receipt.summary_with(root))
+        .collect()
 }

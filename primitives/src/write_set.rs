@@ -34,6 +34,16 @@ impl WriteSet {
         self.writes.insert(key, value);
     }
 
+    /// Same as [`Self::set`]. Returns the previous change: `None` if there was none, `Some(None)`
+    /// for a deletion.
+    pub fn replace(
+        &mut self,
+        key: StateKey,
+        value: Option<StateValue>,
+    ) -> Option<Option<StateValue>> {
+        self.writes.insert(key, value)
+    }
+
     /// Sets a value of one of the types of [`crate::state`].
     pub fn put(&mut self, key: StateKey, value: &impl Canonical) {
         let value = Bytes::new(value.encode()).expect("values of these types are within bounds");

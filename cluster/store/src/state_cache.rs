@@ -4,7 +4,7 @@
 //! each block looks up busy accounts several times. This cache is a hash map.
 //!
 //! Invariants:
-//! - a cached value is the one that the last commit wrote. A value read while a commit
+//! - a lookup returns the value that the last commit wrote. A value read while a commit
 //!   changed rows of the same shard is not cached, because it may be stale;
 //! - the cache has at most [`ROW_COUNT_MAX`] rows, with keys of at most [`ROW_BYTES_MAX`]
 //!   and values of at most [`VALUE_BYTES_MAX`] bytes: some 64 MiB in all.
@@ -84,7 +84,6 @@ impl StateCache {
     pub(crate) fn insert_written(&self, row: &[u8], value: Option<&StateValue>) {
         let mut shard = self.shard(row);
         shard.writes += 1;
-        shard.remove(row);
         shard.insert(row, value);
     }
 
@@ -132,9 +131,15 @@ impl Shard {
     }
 
     fn insert(&mut self, row: &[u8], value: Option<&StateValue>) {
-        let is_short = value.is_none_or(|value| value.len() <= VALUE_BYTES_MAX);
-        if let Some(row) = cached_key(row).filter(|_| is_short) {
+        let Some(row) = cached_key(row) else {
+            return;
+        };
+        if value.is_none_or(|value| value.len() <= VALUE_BYTES_MAX) {
+            // Shadows a stale value in `old`: lookups check `young` first, and `old` is evicted first.
             self.insert_young(row, value.cloned());
+        } else {
+            self.young.remove(&row);
+            self.old.remove(&row);
         }
     }
 
@@ -143,13 +148,6 @@ impl Shard {
             self.old = std::mem::take(&mut self.young);
         }
         self.young.insert(row, value);
-    }
-
-    fn remove(&mut self, row: &[u8]) {
-        if let Some(row) = cached_key(row) {
-            self.young.remove(&row);
-            self.old.remove(&row);
-        }
     }
 }
 

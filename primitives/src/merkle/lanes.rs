@@ -4,6 +4,7 @@
 //! compare them.
 
 use super::Node;
+use crate::codec::Canonical;
 use crate::hash::Domain;
 use crate::kernel::{BLOCK_BYTES, PADDING, PaddedMessages, hash_pair, hash_pairs};
 
@@ -34,10 +35,35 @@ const BUFFER_BYTES: usize = 128 * 1024;
 
 /// Appends the leaf hashes of many records, in order.
 pub(super) fn hash_leaves<'a>(records: impl Iterator<Item = &'a [u8]>, leaves: &mut Vec<Node>) {
+    hash_leaves_with(
+        records,
+        |record, bytes| bytes.extend_from_slice(record),
+        leaves,
+    );
+}
+
+/// Same as [`hash_leaves`], for the canonical encodings of values.
+pub(super) fn hash_encoded_leaves<'a, T: Canonical + 'a>(
+    values: impl Iterator<Item = &'a T>,
+    leaves: &mut Vec<Node>,
+) {
+    let write = |value: &T, bytes: &mut Vec<u8>| {
+        value
+            .serialize(bytes)
+            .expect("writing to a Vec cannot fail");
+    };
+    hash_leaves_with(values, write, leaves);
+}
+
+fn hash_leaves_with<T>(
+    records: impl Iterator<Item = T>,
+    write: impl Fn(T, &mut Vec<u8>),
+    leaves: &mut Vec<Node>,
+) {
     leaves.reserve(records.size_hint().0);
     let mut messages = PaddedMessages::default();
     for record in records {
-        messages.push(|bytes| bytes.extend_from_slice(record));
+        messages.push(|bytes| write(record, bytes));
         if messages.bytes() >= BUFFER_BYTES {
             messages.hash(Domain::MerkleLeaf, leaves);
             messages.clear();

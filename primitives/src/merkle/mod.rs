@@ -28,6 +28,7 @@ mod shape;
 
 pub use extension::{EXTENSION_ROOT_COUNT_MAX, Extension};
 pub use mountain_range::{MountainRange, merkle_root};
+pub(crate) use mountain_range::{encoded_root, encoded_roots};
 pub use peaks::{Peaks, prove_inclusion};
 pub use proof::{ConsistencyProof, InclusionProof, MerkleError};
 pub use shape::NodePosition;

@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use super::lanes::{hash_leaf, hash_leaves, hash_parent, hash_parents};
+use super::lanes::{hash_encoded_leaves, hash_leaf, hash_leaves, hash_parent, hash_parents};
 use super::proof::{ConsistencyProof, InclusionProof};
 use super::shape::{NodePosition, consistency_subtrees, inclusion_subtrees, subtree_root};
 use super::{MerkleRoot, Node};
-use crate::codec::List;
+use crate::codec::{Canonical, List};
 use crate::hash::Hash;
 use crate::numbers::{LeafCount, LeafIndex};
 
@@ -145,6 +145,38 @@ impl MountainRange {
 pub fn merkle_root<'a>(records: impl IntoIterator<Item = &'a [u8]>) -> MerkleRoot {
     let mut range = MountainRange::new();
     range.extend(records);
+    range.root()
+}
+
+/// Returns the commitment to the canonical encodings of values.
+pub(crate) fn encoded_root<T: Canonical>(values: &[T]) -> MerkleRoot {
+    let mut leaves = Vec::new();
+    hash_encoded_leaves(values.iter(), &mut leaves);
+    root_of_leaves(&leaves)
+}
+
+/// Returns [`encoded_root`] of each list. Short lists share the SIMD lanes.
+pub(crate) fn encoded_roots<'a, T: Canonical + 'a>(
+    lists: impl Iterator<Item = &'a [T]> + Clone,
+) -> Vec<MerkleRoot> {
+    let mut leaves = Vec::new();
+    hash_encoded_leaves(lists.clone().flatten(), &mut leaves);
+    let mut rest = leaves.as_slice();
+    let root = |list: &[T]| {
+        let list_leaves = rest.split_off(..list.len());
+        root_of_leaves(list_leaves.expect("each value has a leaf"))
+    };
+    lists.map(root).collect()
+}
+
+fn root_of_leaves(leaves: &[Node]) -> MerkleRoot {
+    if let [leaf] = leaves {
+        return MerkleRoot::from_tree_root(LeafCount::new(1), leaf);
+    }
+    let mut range = MountainRange {
+        levels: vec![leaves.to_vec()],
+    };
+    range.complete_levels();
     range.root()
 }
 

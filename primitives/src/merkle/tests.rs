@@ -551,3 +551,21 @@ fn peaks_that_do_not_match_their_count_do_not_decode() {
         );
     }
 }
+
+#[test]
+fn roots_of_encoded_lists_match_roots_of_their_encodings() {
+    let proof = |number: u64| InclusionProof {
+        count: LeafCount::new(number),
+        index: LeafIndex::new(0),
+        path: crate::codec::List::new(vec![Hash::ZERO; number as usize % 40]).unwrap(),
+    };
+    let values: Vec<InclusionProof> = (0..400).map(proof).collect();
+    let mut rest = values.as_slice();
+    let lists = [1, 0, 1, 2, 0, 3, 17, 256, 1].map(|length| rest.split_off(..length).unwrap());
+    let expected = lists.map(|list| {
+        let encodings: Vec<Vec<u8>> = list.iter().map(Canonical::encode).collect();
+        range_of(&encodings).root()
+    });
+    assert_eq!(lists.map(encoded_root), expected);
+    assert_eq!(encoded_roots(lists.into_iter()), expected);
+}

@@ -130,7 +130,7 @@ async fn submit(pool: PoolHandle, submission: Submission) -> SubmittedBatch {
     let bytes = transactions.iter().map(Transaction::encoded_bytes);
     let bytes = ByteCount::new(bytes.map(ByteCount::get).sum());
     for _ in 0..SUBMIT_ATTEMPT_COUNT_MAX {
-        if pool.has_capacity(source_of(from), bytes) {
+        if pool.has_capacity(source_of(from), transactions.len(), bytes) {
             break;
         }
         tokio::time::sleep(BUSY_INTERVAL).await;

@@ -37,8 +37,8 @@ pub use self::source_queues::{
 };
 
 /// Maximum number of cached signature results, valid or forged. Each takes about 150
-/// bytes. Too low, below the capacity of a full pool: transactions in proposals are
-/// verified again. A forging source adds one entry per batch, so it evicts few others.
+/// bytes. Too low: transactions that were rejected or evicted are verified again when they are
+/// resubmitted. A forging source adds one entry per batch, so it evicts few others.
 pub const SIGNATURE_CACHE_COUNT_MAX: usize = 262_144;
 
 /// Maximum number of sources remembered for sending forged signatures. Each takes about
@@ -250,21 +250,13 @@ impl AdmissionQueue {
     }
 
     /// Same as [`Self::waiting_count`], for the transactions of peers.
-    pub fn waiting_peer_count(&self) -> usize {
+    pub fn waiting_gossiped_count(&self) -> usize {
         self.queues.waiting_count(Source::is_peer)
     }
 
-    /// Reports whether this signature was recently found valid, here or through
-    /// [`Self::mark_verified`]. Used to skip the verification of transactions in
-    /// proposals.
+    /// Reports whether this signature is cached as valid.
     pub fn is_verified(&self, signed_id: &SignedTransactionId) -> bool {
         self.signature_cache.get(&(*signed_id).into()) == Some(&CachedSignatureStatus::Valid)
-    }
-
-    /// Caches a signature as valid that was verified elsewhere, as part of a block.
-    pub fn mark_verified(&mut self, now: TimestampMs, signed_id: SignedTransactionId) {
-        self.signature_cache
-            .insert(now, signed_id.into(), CachedSignatureStatus::Valid);
     }
 
     /// Completes a verified batch: admits the valid transactions to the pool and returns

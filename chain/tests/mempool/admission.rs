@@ -185,15 +185,12 @@ fn verified_transaction_is_not_verified_again() {
         Status::Rejected { .. }
     ));
     node.ledger = funded_accounts(1);
-    node.submit(1, transaction.clone());
     // After a forgery in the batch, unverified transactions have no result, verified ones
     // have.
-    let mut other = Node::new(1);
-    other.admission.mark_verified(NOW, transaction.signed_id());
-    other.submit(1, forged(5, 0));
-    other.submit(1, transaction.clone());
-    other.submit(1, signed(0, 1));
-    let fates: Vec<AdmissionResult> = other
+    node.submit(1, forged(5, 0));
+    node.submit(1, transaction);
+    node.submit(1, signed(0, 1));
+    let fates: Vec<AdmissionResult> = node
         .process_batch(8)
         .into_iter()
         .map(|outcome| outcome.result)
@@ -201,7 +198,6 @@ fn verified_transaction_is_not_verified_again() {
     assert!(is_bad_signature(&fates[0]));
     assert!(is_admitted(&fates[1]));
     assert_eq!(fates[2], AdmissionResult::Unverified);
-    assert!(is_admitted(&node.process_batch(8)[0].result));
 }
 
 #[test]

@@ -137,7 +137,7 @@ impl FrameBuffer {
         assert_eq!(self.len(), end, "a record has its declared length");
     }
 
-    /// Returns the frame for this offset of the log.
+    /// Fills in the length and the checksums for offset `at`, and returns the encoded frame.
     pub(crate) fn finish(mut self, key: &ChecksumKey, at: usize) -> Vec<u8> {
         let (head, body) = self.0.split_at_mut(FRAME_HEAD_BYTES);
         let length = as_u32(body.len()).to_le_bytes();

@@ -13,7 +13,7 @@ use pyralog_primitives::{Address, Amount, ByteCount, Nonce, SignedTransactionId,
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::thread::MempoolUpdate;
-use super::{CLIENT_BYTES_MAX, SUBMITTED_BYTES_MAX};
+use super::{CLIENT_OVERHEAD_BYTES, SUBMISSIONS_BYTES_MAX};
 
 /// Requests of clients and peers.
 pub(super) enum ClientRequest {
@@ -22,7 +22,7 @@ pub(super) enum ClientRequest {
         transactions: Vec<Transaction>,
         /// Reserved bytes of the queue, released once all transactions have a result,
         /// even if the sender has disconnected.
-        room: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
         reply: oneshot::Sender<Vec<SubmitResult>>,
     },
     Status {
@@ -100,8 +100,10 @@ pub(crate) struct PoolCounts {
 pub(crate) struct PoolHandle {
     client_requests: mpsc::Sender<ClientRequest>,
     chain_requests: mpsc::Sender<ChainRequest>,
-    /// Available bytes for unverified transactions: from clients, and from peers.
-    byte_budgets: [Arc<Semaphore>; 2],
+    /// Available bytes for submissions of clients.
+    client_budget: Arc<Semaphore>,
+    /// Available bytes for submissions of peers.
+    peer_budget: Arc<Semaphore>,
     pending: Arc<PendingFlag>,
 }
 
@@ -127,14 +129,12 @@ impl PoolHandle {
         urgent: mpsc::Sender<ChainRequest>,
         pending: Arc<PendingFlag>,
     ) -> Self {
-        let budget = |bytes: ByteCount| {
-            let permits = usize::try_from(bytes.get()).unwrap_or(usize::MAX);
-            Arc::new(Semaphore::new(permits))
-        };
+        let size = usize::try_from(SUBMISSIONS_BYTES_MAX.get()).expect("a few mebibytes");
         Self {
             client_requests: ordinary,
             chain_requests: urgent,
-            byte_budgets: [CLIENT_BYTES_MAX, SUBMITTED_BYTES_MAX].map(budget),
+            client_budget: Arc::new(Semaphore::new(size)),
+            peer_budget: Arc::new(Semaphore::new(size)),
             pending,
         }
     }
@@ -149,19 +149,14 @@ impl PoolHandle {
     ) -> Result<Vec<SubmitResult>, QueueFull> {
         let count = transactions.len();
         let stopping = || vec![SubmitResult::Failed(SubmitError::Stopping); count];
-        // A submission larger than the budget reserves all of it; otherwise it could
-        // never succeed.
-        let bytes = bytes.min(budget_bytes(source));
-        let permits = u32::try_from(bytes.get()).unwrap_or(u32::MAX);
-        let room = Arc::clone(self.byte_budget(source));
-        let room = room
-            .try_acquire_many_owned(permits)
+        let permit = Arc::clone(self.budget(source))
+            .try_acquire_many_owned(permits_for(source, count, bytes))
             .map_err(|_| QueueFull)?;
         let (reply, answers) = oneshot::channel();
         let request = ClientRequest::Submit {
             source,
             transactions,
-            room,
+            permit,
             reply,
         };
         if self.client_requests.send(request).await.is_err() {
@@ -170,15 +165,17 @@ impl PoolHandle {
         Ok(answers.await.unwrap_or_else(|_| stopping()))
     }
 
-    /// Reports whether a submission of this total size would be processed now.
-    pub(crate) fn has_capacity(&self, source: Source, bytes: ByteCount) -> bool {
-        let bytes = bytes.min(budget_bytes(source));
-        self.byte_budget(source).available_permits() as u64 >= bytes.get()
+    /// Reports whether `count` transactions of this total size would be processed now.
+    pub(crate) fn has_capacity(&self, source: Source, count: usize, bytes: ByteCount) -> bool {
+        self.budget(source).available_permits() >= permits_for(source, count, bytes) as usize
     }
 
-    /// Returns the byte budget of a source. Clients and peers have separate budgets.
-    fn byte_budget(&self, source: Source) -> &Arc<Semaphore> {
-        &self.byte_budgets[usize::from(source.is_peer())]
+    const fn budget(&self, source: Source) -> &Arc<Semaphore> {
+        if source.is_peer() {
+            &self.peer_budget
+        } else {
+            &self.client_budget
+        }
     }
 
     /// Returns the status of a transaction, or `None` if the mempool has stopped.
@@ -280,13 +277,14 @@ impl PoolHandle {
     }
 }
 
-/// Returns the size of the byte budget of a source.
-const fn budget_bytes(source: Source) -> ByteCount {
-    if source.is_peer() {
-        SUBMITTED_BYTES_MAX
-    } else {
-        CLIENT_BYTES_MAX
+/// Returns the permits for a submission. They are capped at the whole budget; otherwise a larger
+/// submission could never succeed.
+fn permits_for(source: Source, count: usize, bytes: ByteCount) -> u32 {
+    let mut bytes = bytes.get();
+    if !source.is_peer() {
+        bytes += count as u64 * CLIENT_OVERHEAD_BYTES.get();
     }
+    u32::try_from(bytes.min(SUBMISSIONS_BYTES_MAX.get())).expect("the budget is a few mebibytes")
 }
 
 #[cfg(test)]
@@ -309,25 +307,25 @@ mod tests {
 
     async fn receive_submission(lane: &mut mpsc::Receiver<ClientRequest>) -> ReceivedSubmission {
         match lane.recv().await {
-            Some(ClientRequest::Submit { room, reply, .. }) => (room, reply),
-            _ => panic!("the pool hears of each submission that has room"),
+            Some(ClientRequest::Submit { permit, reply, .. }) => (permit, reply),
+            _ => panic!("the pool hears of each submission within the budget"),
         }
     }
 
-    fn reply_empty((room, reply): ReceivedSubmission) {
-        drop(room);
+    fn reply_empty((permit, reply): ReceivedSubmission) {
+        drop(permit);
         reply.send(Vec::new()).unwrap();
     }
 
     #[tokio::test]
     async fn submission_beyond_the_budget_is_rejected_without_reaching_the_pool() {
         let (handle, mut lane) = handle();
-        let all = SUBMITTED_BYTES_MAX.get();
+        let all = SUBMISSIONS_BYTES_MAX.get();
         let first = tokio::spawn(submit(handle.clone(), all));
         let heard = receive_submission(&mut lane).await;
-        assert!(!handle.has_capacity(Source::new(0), ByteCount::new(1)));
         assert_eq!(submit(handle.clone(), 1).await, Err(QueueFull));
         assert!(lane.try_recv().is_err());
+        assert!(handle.has_capacity(Source::peer(0), 1, SUBMISSIONS_BYTES_MAX));
         // The result releases the reserved bytes.
         reply_empty(heard);
         assert_eq!(first.await.unwrap(), Ok(0));
@@ -337,13 +335,26 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn only_transactions_of_clients_count_with_an_overhead() {
+        let (handle, mut lane) = handle();
+        let reserved = SUBMISSIONS_BYTES_MAX.get() - CLIENT_OVERHEAD_BYTES.get();
+        let _first = tokio::spawn(submit(handle.clone(), reserved));
+        let _received = receive_submission(&mut lane).await;
+        let (client, none) = (Source::new(0), ByteCount::new(0));
+        assert!(handle.has_capacity(client, 1, none));
+        assert!(!handle.has_capacity(client, 2, none));
+        assert_eq!(permits_for(Source::peer(0), 2, none), 0);
+    }
+
+    #[tokio::test]
     async fn submission_larger_than_the_budget_is_processed_alone() {
         let (handle, mut lane) = handle();
         assert!(handle.has_capacity(
             Source::new(0),
-            ByteCount::new(SUBMITTED_BYTES_MAX.get() + 1)
+            1,
+            ByteCount::new(SUBMISSIONS_BYTES_MAX.get() + 1)
         ));
-        let large = tokio::spawn(submit(handle, SUBMITTED_BYTES_MAX.get() + 1));
+        let large = tokio::spawn(submit(handle, SUBMISSIONS_BYTES_MAX.get() + 1));
         reply_empty(receive_submission(&mut lane).await);
         assert_eq!(large.await.unwrap(), Ok(0));
     }
@@ -351,7 +362,7 @@ mod tests {
     #[tokio::test]
     async fn submission_of_a_disconnected_client_stays_reserved_until_it_is_processed() {
         let (handle, mut lane) = handle();
-        let gone = tokio::spawn(submit(handle.clone(), SUBMITTED_BYTES_MAX.get()));
+        let gone = tokio::spawn(submit(handle.clone(), SUBMISSIONS_BYTES_MAX.get()));
         let heard = receive_submission(&mut lane).await;
         gone.abort();
         assert!(gone.await.unwrap_err().is_cancelled());

@@ -24,7 +24,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until};
 
 use super::accounts::LatestAccounts;
-use super::batch_delay::BatchDelay;
+use super::batch_policy::BatchPolicy;
 use super::handle::{
     ChainRequest, ClientRequest, PendingFlag, PoolCounts, PoolHandle, SubmitError, SubmitResult,
 };
@@ -124,7 +124,7 @@ pub(crate) fn start(
         accounts: LatestAccounts::new(Arc::clone(store)),
         waiters: Waiters::default(),
         is_verifying: false,
-        batch_delay: BatchDelay::default(),
+        batch_policy: BatchPolicy::default(),
         lookup: None,
         batches: batches_in,
         pending: Arc::clone(&pending),
@@ -178,7 +178,7 @@ struct PoolThread {
     accounts: LatestAccounts,
     waiters: Waiters,
     is_verifying: bool,
-    batch_delay: BatchDelay,
+    batch_policy: BatchPolicy,
     lookup: Option<ProposalLookup>,
     batches: mpsc::Sender<Batch>,
     pending: Arc<PendingFlag>,
@@ -226,15 +226,17 @@ impl PoolThread {
             return None;
         }
         if self.lookup.is_none()
-            && let Some(until) = self.batch_delay.delayed_until(count, now)
+            && let Some(until) = self.batch_policy.delayed_until(count, now)
         {
             return Some(until);
         }
         let count_max = self
-            .batch_delay
-            .count_max(self.admission.waiting_peer_count(), now);
-        self.batch_delay.on_batch(now);
+            .batch_policy
+            .batch_size_max(self.admission.waiting_gossiped_count(), now);
         let batch = self.admission.take_batch(count_max, &self.pool);
+        let has_waiting_client =
+            self.admission.waiting_count() > self.admission.waiting_gossiped_count();
+        self.batch_policy.on_batch(has_waiting_client, now);
         self.is_verifying = true;
         // If the verifier has panicked, the node has noticed and is stopping.
         let _ = self.batches.send(batch).await;
@@ -422,7 +424,7 @@ impl PoolThread {
 
     fn update(&mut self, block: &MempoolUpdate) -> Result<(), Halt> {
         let height = block.height;
-        self.batch_delay.on_block(block.included.len());
+        self.batch_policy.on_block(block.included.len());
         self.admission.set_parameters(block.config.parameters);
         self.pool.set_config(&block.config);
         self.whole_block = whole_block(&block.config.parameters);
@@ -450,10 +452,12 @@ impl PoolThread {
             ClientRequest::Submit {
                 source,
                 transactions,
-                room,
+                permit,
                 reply,
             } => {
-                let call = self.waiters.add_submission(transactions.len(), room, reply);
+                let call = self
+                    .waiters
+                    .add_submission(transactions.len(), permit, reply);
                 self.submit(source, transactions, call)?;
             }
             ClientRequest::Status { id, reply } => {
@@ -480,7 +484,7 @@ impl PoolThread {
         call: u64,
     ) -> Result<(), Halt> {
         let now = Clock::now();
-        self.batch_delay.on_submit(source, Instant::now());
+        self.batch_policy.on_submit(source, Instant::now());
         for (index, transaction) in transactions.into_iter().enumerate() {
             let signature = transaction.signature;
             let precheck = self.pool.precheck(&transaction, &self.accounts);

@@ -13,7 +13,7 @@ struct OpenSubmission {
     results: Vec<Option<SubmitResult>>,
     missing: usize,
     /// Reserved bytes in the queue of submissions.
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
     reply: oneshot::Sender<Vec<SubmitResult>>,
 }
 
@@ -38,7 +38,7 @@ impl Waiters {
     pub(super) fn add_submission(
         &mut self,
         count: usize,
-        room: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
         reply: oneshot::Sender<Vec<SubmitResult>>,
     ) -> u64 {
         let call = self.next_submission_id;
@@ -48,7 +48,7 @@ impl Waiters {
             OpenSubmission {
                 results: vec![None; count],
                 missing: count,
-                _room: room,
+                _permit: permit,
                 reply,
             },
         );

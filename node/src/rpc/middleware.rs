@@ -128,8 +128,8 @@ impl MiddlewareState {
             charged.inspect_err(|_| self.metrics.rpc.count_shed("work_required"))?;
         }
         let method = self.admit(request.method_name(), caller)?;
-        let length = request.params.as_ref().map_or(0, |text| text.get().len());
-        reject_if_busy(&self.pool, &self.metrics, method, length)?;
+        let params = request.params.as_ref().map_or("", |text| text.get());
+        reject_if_busy(&self.pool, &self.metrics, method, params)?;
         let address = client_address(caller);
         let share = tokio::select! {
             biased;

@@ -19,20 +19,21 @@ pub(crate) const SUBMIT_COUNT_MAX: usize = 1024;
 /// Methods that submit transactions.
 const SUBMIT_METHODS: [&str; 2] = ["pyralog_submitTransaction", "pyralog_submitTransactions"];
 
-/// Rejects a submission if the mempool is busy, by the length of its parameters alone:
+/// Rejects a submission if the mempool is busy, by the text of its parameters alone:
 /// before they are decoded, so that rejected requests cost little time.
 pub(super) fn reject_if_busy(
     pool: &PoolHandle,
     metrics: &Metrics,
     method: &str,
-    length: usize,
+    params: &str,
 ) -> Result<(), RpcError> {
     if !SUBMIT_METHODS.contains(&method) {
         return Ok(());
     }
     // Two hex digits per byte; the rest of the parameters is short.
-    let bytes = ByteCount::new(length as u64 / 2);
-    if pool.has_capacity(Source::new(0), bytes) {
+    let bytes = ByteCount::new(params.len() as u64 / 2);
+    let count = params.matches(',').count() + 1;
+    if pool.has_capacity(Source::new(0), count, bytes) {
         Ok(())
     } else {
         Err(busy_error(metrics))

@@ -130,7 +130,7 @@ struct Peer {
     outgoing: Vec<TxMessage>,
     /// Acknowledgements to send.
     acks: Vec<BatchAck>,
-    /// Number of its transactions that have arrived since the last acknowledgement.
+    /// Number of transactions received from the peer since the last acknowledgement was sent.
     received_count: usize,
     /// Time at which the acknowledgements are sent.
     send_acks_at: Option<Instant>,
@@ -304,7 +304,7 @@ impl TxGossip {
             batch,
             retryable: List::new(retryable).expect("a batch has the same limit"),
         });
-        // Without a delay if many are pending, because the peer may be at its limit.
+        // No delay if many batches or transactions are unacknowledged: the peer's window may be full.
         let is_urgent = peer.acks.len() * 2 >= IN_FLIGHT_COUNT_MAX
             || peer.received_count >= BATCH_TRANSACTION_COUNT_MAX;
         let delay = if is_urgent { Duration::ZERO } else { ACK_DELAY };

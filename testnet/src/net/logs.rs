@@ -24,7 +24,7 @@ impl Net {
     }
 
     /// Returns the last lines of the log of a node.
-    pub(crate) fn tail(&self, node: NodeName) -> String {
+    pub fn tail(&self, node: NodeName) -> String {
         let read = || {
             let mut file = File::open(self.directory.log(node))?;
             let bytes = file.seek(SeekFrom::End(0))?;

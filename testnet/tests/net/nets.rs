@@ -103,6 +103,11 @@ impl Drop for KillOnDrop {
         let Ok(net) = Net::open(Some(&self.base), &self.name) else {
             return;
         };
+        if std::thread::panicking() {
+            for node in net.nodes() {
+                eprintln!("log of {node}:\n{}", net.tail(node));
+            }
+        }
         let killing = std::thread::spawn(move || kill_all(net));
         let _ = killing.join();
     }

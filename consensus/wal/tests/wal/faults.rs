@@ -48,6 +48,13 @@ fn append_without_a_height_is_refused() {
 }
 
 #[test]
+#[should_panic(expected = "length")]
+fn record_that_differs_from_its_declared_length_panics() {
+    let mut wal = Wal::open(write_log(&[]), Salt::default()).unwrap().0;
+    let _ = wal.append_with(2, |frame| frame.push(0));
+}
+
+#[test]
 fn records_and_logs_have_size_limits() {
     let disk = write_log(&[]);
     let mut wal = Wal::open(disk.clone(), Salt::default()).unwrap().0;

@@ -1,5 +1,5 @@
 //! Memory limits: the defaults must suffice for every valid genesis document, and for
-//! blocks that repeat transactions.
+//! blocks that repeat transactions. Also the lookup of proposed transactions in the mempool.
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use pyralog_config::Layers;
 use pyralog_genesis::{ConsensusKind, Parameters};
 use pyralog_primitives::ByteCount;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
+use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Height, SignedTransactionId};
 
 use super::nodes::{genesis, transfer};
@@ -42,5 +43,29 @@ fn block_with_repeated_transactions_uses_no_more_memory_than_the_largest_block()
         assert_eq!(found.len(), 2 * fitting_count);
         assert_eq!(found.iter().flatten().count(), fitting_count + 1);
     });
+    node.stop();
+}
+
+#[test]
+fn proposal_lookup_waits_for_queued_transactions() {
+    let directory = tempfile::tempdir().unwrap();
+    let genesis = genesis(ConsensusKind::Pbft, 4, 200);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let node = FullNode::start(&runtime, &genesis, (directory.path(), 0), &[]);
+    let transfers = (0..200).map(|sender| transfer(&genesis, sender, 0, Height::new(900)));
+    let transfers: Vec<Transaction> = transfers.collect();
+    let ids: Vec<SignedTransactionId> = transfers.iter().map(Transaction::signed_id).collect();
+    let source = source_of(node.address.peer);
+    let lookup = async {
+        // The response shows that the pool thread has queued the earlier submission.
+        node.pool.counts().await;
+        node.pool.find(ids, Duration::from_mins(1)).await
+    };
+    let submission = node.pool.submit(source, transfers, ByteCount::new(1));
+    let (_, found) = runtime.block_on(async { tokio::join!(biased; submission, lookup) });
+    assert_eq!(
+        found.iter().flatten().filter(|one| one.is_verified).count(),
+        200
+    );
     node.stop();
 }

@@ -471,6 +471,26 @@ fn reconnected_peer_gets_all_pending_transactions() {
 }
 
 #[test]
+fn acknowledgement_is_immediate_once_many_transactions_are_unacknowledged() {
+    let (mut gossip, now) = (gossip(1..2), start());
+    let full = BATCH_TRANSACTION_COUNT_MAX as u64;
+    for (nonces, ack_count) in [(0..full - 1, 0), (full - 1..full, 1), (full..full + 1, 0)] {
+        let batch = BatchId::new(nonces.end);
+        let transactions = List::new(nonces.map(transfer).collect()).unwrap();
+        gossip.on_message(
+            peer(1),
+            TxMessage::Transactions {
+                batch,
+                transactions,
+            },
+            now,
+        );
+        gossip.on_submitted(peer(1), batch, Vec::new(), 0, now);
+        assert_eq!(due_messages(&mut gossip, now).len(), ack_count);
+    }
+}
+
+#[test]
 fn acknowledgements_are_sent_together() {
     let (mut gossip, now) = (gossip(1..2), start());
     let batches = [1, 2, 3].map(BatchId::new);

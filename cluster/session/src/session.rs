@@ -59,7 +59,7 @@ pub struct ClientSession {
     pub(crate) client: Client,
     pub(crate) settings: SessionSettings,
     /// Settings that were last reported to the client.
-    reported_settings: Option<Settings>,
+    reported_settings: Option<Arc<Settings>>,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) statements: BTreeMap<Name, Statement>,
     pub(crate) cursors: BTreeMap<Name, DeclaredCursor>,
@@ -1234,9 +1234,9 @@ impl pyralog_wire::Session for ClientSession {
 
     fn take_settings_changed(&mut self) -> bool {
         let (reported, current) = (self.reported_settings.as_ref(), &self.settings.current);
-        let has_changed = !reported.is_some_and(|reported| reported.ptr_eq(current));
+        let has_changed = !reported.is_some_and(|reported| Arc::ptr_eq(reported, current));
         if has_changed {
-            self.reported_settings = Some(current.clone());
+            self.reported_settings = Some(Arc::clone(current));
         }
         has_changed
     }

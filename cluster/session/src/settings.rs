@@ -192,12 +192,12 @@ pub(crate) struct Settings {
     pub(crate) search_path: Arc<SearchPath>,
 }
 
-/// Settings of a session, now and after the transaction.
+/// Settings of a session, now and after the transaction. Both are copy-on-write.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionSettings {
-    pub(crate) current: Settings,
+    pub(crate) current: Arc<Settings>,
     /// Without those of `SET LOCAL`.
-    after_commit: Settings,
+    after_commit: Arc<Settings>,
 }
 
 impl SessionSettings {
@@ -213,8 +213,8 @@ impl SessionSettings {
     /// Sets the signature of the record log, between two transactions.
     pub(crate) fn set_signed_tree_head(&mut self, signed: String) {
         let signed: Arc<str> = signed.into();
-        self.after_commit.signed_tree_head = Arc::clone(&signed);
-        self.current.signed_tree_head = signed;
+        Arc::make_mut(&mut self.after_commit).signed_tree_head = Arc::clone(&signed);
+        Arc::make_mut(&mut self.current).signed_tree_head = signed;
     }
 
     fn with_defaults(role: SessionRole, log_min_duration: Arc<str>) -> Self {
@@ -229,8 +229,13 @@ impl SessionSettings {
             search_path: Arc::new(SearchPath::default().with_temporary()),
         };
         settings.search_path = Arc::new(settings.to_search_path("\"$user\", public"));
+        Self::from_settings(settings)
+    }
+
+    fn from_settings(settings: Settings) -> Self {
+        let settings = Arc::new(settings);
         Self {
-            current: settings.clone(),
+            current: Arc::clone(&settings),
             after_commit: settings,
         }
     }
@@ -243,9 +248,9 @@ impl SessionSettings {
         is_local: bool,
         catalog: &Catalog,
     ) -> Result<(), SqlError> {
-        self.current.set(name, value, catalog)?;
+        Arc::make_mut(&mut self.current).set(name, value, catalog)?;
         if !is_local {
-            self.after_commit.set(name, value, catalog)?;
+            Arc::make_mut(&mut self.after_commit).set(name, value, catalog)?;
         }
         Ok(())
     }
@@ -257,8 +262,8 @@ impl SessionSettings {
         value: &str,
         catalog: &Catalog,
     ) -> Result<(), SqlError> {
-        self.current.apply(name, Some(value), catalog)?;
-        self.after_commit.apply(name, Some(value), catalog)
+        Arc::make_mut(&mut self.current).apply(name, Some(value), catalog)?;
+        Arc::make_mut(&mut self.after_commit).apply(name, Some(value), catalog)
     }
 
     fn new_session(&self) -> Self {
@@ -268,14 +273,11 @@ impl SessionSettings {
 
     /// Sets all settings to their defaults, except the roles.
     pub(crate) fn reset_all(&mut self) {
-        let mut settings = self.new_session().current;
+        let mut settings = Arc::unwrap_or_clone(self.new_session().current);
         settings.session_role = self.current.session_role.clone();
         settings.role.clone_from(&self.current.role);
         settings.update_search_path();
-        *self = Self {
-            current: settings.clone(),
-            after_commit: settings,
-        };
+        *self = Self::from_settings(settings);
     }
 
     /// Returns to the state of a new session: `DISCARD ALL`.
@@ -285,7 +287,7 @@ impl SessionSettings {
 
     /// Ends those of `SET LOCAL`.
     pub(crate) fn end_transaction(&mut self) {
-        self.current = self.after_commit.clone();
+        self.current = Arc::clone(&self.after_commit);
     }
 }
 
@@ -321,27 +323,6 @@ impl Settings {
             LOG_MIN_DURATION => Cow::Borrowed(&*self.log_min_duration),
             _ => Cow::Borrowed(*default),
         })
-    }
-
-    /// Compares shared values by pointer, and roles by value. Equal values that were set
-    /// separately count as different.
-    pub(crate) fn ptr_eq(&self, other: &Self) -> bool {
-        let Self {
-            values,
-            log_min_duration,
-            signed_tree_head,
-            login_role,
-            session_role,
-            role,
-            // These follow from the others.
-            time_zone: _,
-            search_path: _,
-        } = self;
-        Arc::ptr_eq(values, &other.values)
-            && Arc::ptr_eq(log_min_duration, &other.log_min_duration)
-            && Arc::ptr_eq(signed_tree_head, &other.signed_tree_head)
-            && (login_role, session_role, role)
-                == (&other.login_role, &other.session_role, &other.role)
     }
 
     /// Returns the names and values of all settings.
@@ -710,22 +691,16 @@ mod tests {
     }
 
     #[test]
-    fn changed_settings_are_no_clone_of_the_reported_ones() {
+    fn settings_are_copied_only_on_write() {
         let mut settings = settings_of("alice");
-        for zone in ["Europe/Paris", "UTC"] {
-            let reported = settings.current.clone();
-            assert!(reported.ptr_eq(&settings.current));
-            settings
-                .set("TimeZone", Some(zone), false, &Catalog::new())
-                .unwrap();
-            assert!(!reported.ptr_eq(&settings.current));
-        }
-        let reported = settings.current.clone();
-        settings.set_signed_tree_head("00".to_owned());
-        assert!(!reported.ptr_eq(&settings.current));
-        let reported = settings.current.clone();
-        settings.current.role = Some(reported.login_role.clone());
-        assert!(!reported.ptr_eq(&settings.current));
+        let reported = Arc::clone(&settings.current);
+        settings.end_transaction();
+        assert!(Arc::ptr_eq(&reported, &settings.current));
+        settings
+            .set("TimeZone", Some("Europe/Paris"), false, &Catalog::new())
+            .unwrap();
+        assert!(!Arc::ptr_eq(&reported, &settings.current));
+        assert_eq!(reported.get("TimeZone").as_deref(), Some("UTC"));
     }
 
     #[test]

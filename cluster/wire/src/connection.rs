@@ -139,6 +139,10 @@ impl<'stream, S: Session> Connection<'stream, S> {
 
     /// Waits for the next message while no statement runs.
     async fn receive_command(&mut self) -> Result<Received, Failure> {
+        // Several messages usually arrive together, and only the first one needs a wait.
+        if let Some(received) = self.stream.decode()? {
+            return Ok(received);
+        }
         let timeouts = self.session.timeouts();
         let (timeout, error) = match self.session.transaction_status() {
             TransactionStatus::Idle => {
@@ -302,6 +306,8 @@ async fn notified(signal: Option<&Notify>) {
 }
 
 /// Runs a call of a session to its end. After the deadline, it raises the interrupt.
+///
+/// The futures of a session are large: pass a pinned reference on hot paths, so that they are not copied.
 pub(crate) async fn supervise<T>(
     interrupt: &Interrupt,
     deadline: Option<Instant>,

@@ -145,7 +145,7 @@ impl MessageStream {
     }
 
     /// Returns the next message of the buffer, if it is complete.
-    fn decode(&mut self) -> Result<Option<Received>, SqlError> {
+    pub(crate) fn decode(&mut self) -> Result<Option<Received>, SqlError> {
         if let Some((message_type, left)) = self.discarded {
             let count = left.min(self.received.len());
             self.received.advance(count);

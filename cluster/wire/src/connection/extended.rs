@@ -3,6 +3,7 @@
 //! All messages between two Syncs are one implicit transaction. A portal ends with its
 //! transaction.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -250,8 +251,10 @@ impl<S: Session> Connection<'_, S> {
             if self.stream.is_sync_next() {
                 self.session.on_last_statement();
             }
-            let execute = self.session.execute(&statement.statement, parameters);
-            let execution = supervise(&self.interrupt, deadline, execute).await?;
+            let execution = {
+                let execute = pin!(self.session.execute(&statement.statement, parameters));
+                supervise(&self.interrupt, deadline, execute).await?
+            };
             let tag = match execution {
                 Execution::Rows { cursor, tag } => {
                     portal.state = PortalState::Open { cursor, tag };
@@ -358,7 +361,7 @@ impl<S: Session> Connection<'_, S> {
     pub(super) async fn on_sync(&mut self) -> Result<(), Failure> {
         let commit = match self.begin() {
             Ok(deadline) => {
-                let commit = self.session.commit_implicit();
+                let commit = pin!(self.session.commit_implicit());
                 supervise(&self.interrupt, deadline, commit).await
             }
             Err(error) => Err(error),

@@ -124,8 +124,8 @@ pub(super) fn parse_formats(
     what: &str,
 ) -> Result<Vec<Format>, SqlError> {
     let parse = |code: &i16| {
-        let message = format!("unsupported format code: {code}");
-        Format::from_code(*code).ok_or_else(|| SqlError::new("22023", message))
+        Format::from_code(*code)
+            .ok_or_else(|| SqlError::new("22023", format!("unsupported format code: {code}")))
     };
     match codes {
         [] => Ok(vec![Format::Text; count]),

@@ -49,6 +49,7 @@ run_cometbft() {
   done <<'RUNS'
 default 2000
 tuned 4000
+tuned 6000
 tuned 8000
 RUNS
 }
@@ -58,7 +59,7 @@ run_cosmos() {
   local rate final
   printf '\n%-26s %10s\n' 'Cosmos SDK, transfers' 'final/s'
   for rate in 550 1100; do
-    final=$("$scripts/cosmos.sh" "$tools/cosmos" "$rate" $((rate * 15)))
+    final=$("$scripts/cosmos.sh" "$tools/cosmos" "$rate" $((rate * 18)))
     printf '%-26s %10s\n' "tuned, offered $rate/s" "$final"
     if ((final > cosmos_rate)); then cosmos_rate=$final; fi
   done

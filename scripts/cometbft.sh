@@ -100,16 +100,17 @@ for pid in "${pids[@]}"; do wait "$pid" 2>/dev/null || true; done
 pids=()
 "$tools/report" --data-dir "$home/node0/data" --csv "$home/latencies.csv"
 # The rate covers the time from the first to the last block with transactions, so
-# transactions that were pending at the end count too.
+# transactions that were pending at the end count too. It is capped at the offered rate.
+# SECONDS is not a lower bound for that time: the load tool may send one burst fewer.
 sort -t, -k3,3n <(tail -n +2 "$home/latencies.csv") | awk -F, \
-  -v bytes=$((after - before)) -v size=$size -v others=$((${#nodes[@]} - 1)) -v seconds="$seconds" '
+  -v bytes=$((after - before)) -v size=$size -v others=$((${#nodes[@]} - 1)) -v rate="$rate" '
   { times[NR] = $3 / 1e6 }
   $2 < first || !first { first = $2 }
   $2 > last { last = $2 }
   END {
     if (!NR) { print "0 - - -"; exit }
     span = (last - first) / 1e9
-    if (span < seconds) span = seconds
+    if (span < NR / rate) span = NR / rate
     printf "%.0f %.0f %.0f %.2f\n", NR / span, times[int(NR / 2) + 1],
       times[int(NR * 0.99) + 1], bytes / (NR * size * others)
   }'

@@ -102,7 +102,7 @@ func tunedApp() *serverconfig.Config {
 	config := serverconfig.DefaultConfig()
 	config.MinGasPrices = "0" + denom
 	config.GRPC.Enable, config.GRPCWeb.Enable = false, false
-	config.Pruning = "nothing"
+	config.Pruning = "everything"
 	config.IAVLCacheSize = 2_000_000
 	return config
 }

@@ -56,10 +56,11 @@ RUNS
 
 # Runs the Cosmos SDK application, and sets `cosmos_rate` to its highest rate.
 run_cosmos() {
-  local rate final
+  # The load generator has accounts for 20,000 transfers.
+  local rate final load_seconds=18
   printf '\n%-26s %10s\n' 'Cosmos SDK, transfers' 'final/s'
   for rate in 550 1100; do
-    final=$("$scripts/cosmos.sh" "$tools/cosmos" "$rate" $((rate * 18)))
+    final=$("$scripts/cosmos.sh" "$tools/cosmos" "$rate" $((rate * load_seconds)))
     printf '%-26s %10s\n' "tuned, offered $rate/s" "$final"
     if ((final > cosmos_rate)); then cosmos_rate=$final; fi
   done

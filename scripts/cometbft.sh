@@ -101,7 +101,7 @@ pids=()
 "$tools/report" --data-dir "$home/node0/data" --csv "$home/latencies.csv"
 # The rate covers the time from the first to the last block with transactions, so
 # transactions that were pending at the end count too. It is capped at the offered rate.
-# SECONDS is not a lower bound for that time: the load tool may send one burst fewer.
+# The time to fill the first block is not counted, which favors CometBFT.
 sort -t, -k3,3n <(tail -n +2 "$home/latencies.csv") | awk -F, \
   -v bytes=$((after - before)) -v size=$size -v others=$((${#nodes[@]} - 1)) -v rate="$rate" '
   { times[NR] = $3 / 1e6 }

@@ -58,7 +58,8 @@ const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 pub struct ClientSession {
     pub(crate) client: Client,
     pub(crate) settings: SessionSettings,
-    /// Settings that were last reported to the client.
+    /// Settings that were last reported to the client. While this reference exists, each write to
+    /// the current settings changes their pointer.
     reported_settings: Option<Arc<Settings>>,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) statements: BTreeMap<Name, Statement>,

@@ -139,7 +139,7 @@ impl<'stream, S: Session> Connection<'stream, S> {
 
     /// Waits for the next message while no statement runs.
     async fn receive_command(&mut self) -> Result<Received, Failure> {
-        // Several messages usually arrive together, and only the first one needs a wait.
+        // Fast path: a pipelined message is already buffered.
         if let Some(received) = self.stream.decode()? {
             return Ok(received);
         }
@@ -307,7 +307,7 @@ async fn notified(signal: Option<&Notify>) {
 
 /// Runs a call of a session to its end. After the deadline, it raises the interrupt.
 ///
-/// The futures of a session are large: pass a pinned reference on hot paths, so that they are not copied.
+/// Pass a large future as a pinned reference, to avoid moving it.
 pub(crate) async fn supervise<T>(
     interrupt: &Interrupt,
     deadline: Option<Instant>,

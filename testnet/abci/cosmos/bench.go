@@ -102,6 +102,7 @@ func tunedApp() *serverconfig.Config {
 	config := serverconfig.DefaultConfig()
 	config.MinGasPrices = "0" + denom
 	config.GRPC.Enable, config.GRPCWeb.Enable = false, false
+	// No slower than "nothing" in runs of this length.
 	config.Pruning = "everything"
 	config.IAVLCacheSize = 2_000_000
 	return config

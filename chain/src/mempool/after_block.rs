@@ -108,9 +108,9 @@ impl Mempool {
     ) -> Result<Vec<(Address, AccountState)>, A::Error> {
         let senders = tip.included.iter().map(|included| included.sender);
         let mut addresses: Vec<Address> = tip.touched.iter().copied().chain(senders).collect();
-        addresses.retain(|address| self.senders.contains(address));
         addresses.sort_unstable();
         addresses.dedup();
+        addresses.retain(|address| self.senders.contains_key(address));
         let read = |address| Ok((address, accounts.account(&address)?));
         addresses.into_iter().map(read).collect()
     }
@@ -127,7 +127,7 @@ impl Mempool {
             self.remove_included(included, &mut removed);
         }
         for (sender, account) in read {
-            if !self.senders.contains(&sender) {
+            if !self.senders.contains_key(&sender) {
                 continue;
             }
             self.set_account(sender, account);

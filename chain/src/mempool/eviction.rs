@@ -50,10 +50,6 @@ impl Mempool {
 
     /// Evicts the lowest-priority transactions until the pool is within its limits.
     pub(super) fn trim(&mut self) -> Vec<Victim> {
-        // Hysteresis: the pool must refill from half to full before the next rebuild.
-        if self.bytes().get() < self.limits.bytes_max.get() / 2 {
-            self.indexes.drop_ready_tails();
-        }
         let mut victims = Vec::new();
         while let Some((cheapest, why)) = self.next_victim(0) {
             let taken = self.remove_cheapest(&cheapest);
@@ -72,12 +68,9 @@ impl Mempool {
     }
 
     /// Returns the next transaction to evict if `more` additional bytes must fit.
-    fn next_victim(&mut self, more: u64) -> Option<(EvictionCandidate, EvictionReason)> {
+    fn next_victim(&self, more: u64) -> Option<(EvictionCandidate, EvictionReason)> {
         if self.bytes().get() + more > self.limits.bytes_max.get() {
-            return Some((
-                self.indexes.cheapest(&self.senders)?,
-                EvictionReason::PoolFull,
-            ));
+            return Some((self.indexes.cheapest()?, EvictionReason::PoolFull));
         }
         if self.gapped_bytes() > self.limits.gapped_bytes_max {
             return Some((self.indexes.cheapest_gapped()?, EvictionReason::GapsFull));

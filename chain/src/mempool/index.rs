@@ -1,8 +1,7 @@
 //! Pool-wide indexes: sender queues ordered for block building and for eviction.
 //!
 //! Each queue has at most one entry in each index, so updating a queue costs a few tree
-//! steps, regardless of the pool size. Only a full pool needs the tails of queues without
-//! nonce gaps, so their index is built on demand, and dropped once the pool is half empty.
+//! steps, regardless of the pool size.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +9,7 @@ use std::collections::BTreeMap;
 use pyralog_primitives::{Address, Amount, ByteCount};
 
 use super::priority::Priority;
-use super::queue::{Arrival, Head, IndexData, Senders, Tail};
+use super::queue::{Arrival, Head, IndexData, Tail};
 use super::status::Standing;
 
 /// Orders equal transactions with the latest arrival first, for eviction.
@@ -26,31 +25,13 @@ pub(super) struct Indexes {
     includable_heads: BTreeMap<HeadKey, Address>,
     /// All heads, by the highest base fee that they cover.
     heads: BTreeMap<(Amount, Arrival), (Priority, Address)>,
-    /// Built on demand by [`Self::cheapest`].
-    ready_tails: Option<ReadyTails>,
+    /// Tails of queues without nonce gaps, by priority.
+    tails_by_priority: BTreeMap<(Priority, LatestFirst), Address>,
+    /// The same tails, by the highest base fee that they cover.
+    tails_by_limit: BTreeMap<(Amount, LatestFirst), Address>,
     /// Tails behind nonce gaps, by priority.
     gapped: BTreeMap<(Priority, LatestFirst), Address>,
     gapped_weight: u64,
-}
-
-/// Tails of queues without nonce gaps.
-#[derive(Clone, Debug, Default)]
-struct ReadyTails {
-    by_priority: BTreeMap<(Priority, LatestFirst), Address>,
-    /// Ordered by the highest base fee that they cover.
-    by_limit: BTreeMap<(Amount, LatestFirst), Address>,
-}
-
-impl ReadyTails {
-    fn insert(&mut self, tail: &Tail, sender: Address) {
-        self.by_priority.insert(priority_key(tail), sender);
-        self.by_limit.insert(limit_key(tail), sender);
-    }
-
-    fn remove(&mut self, tail: &Tail) {
-        self.by_priority.remove(&priority_key(tail));
-        self.by_limit.remove(&limit_key(tail));
-    }
 }
 
 /// Next transaction to evict.
@@ -67,7 +48,8 @@ impl Indexes {
             base_fee,
             includable_heads: BTreeMap::new(),
             heads: BTreeMap::new(),
-            ready_tails: None,
+            tails_by_priority: BTreeMap::new(),
+            tails_by_limit: BTreeMap::new(),
             gapped: BTreeMap::new(),
             gapped_weight: 0,
         }
@@ -111,14 +93,14 @@ impl Indexes {
                 .iter()
                 .for_each(|head| self.insert_head(head, sender));
         }
-        if let Some(tails) = &mut self.ready_tails
-            && before.ready_tail != after.ready_tail
-        {
+        if before.ready_tail != after.ready_tail {
             if let Some(tail) = &before.ready_tail {
-                tails.remove(tail);
+                self.tails_by_priority.remove(&priority_key(tail));
+                self.tails_by_limit.remove(&limit_key(tail));
             }
             if let Some(tail) = &after.ready_tail {
-                tails.insert(tail, sender);
+                self.tails_by_priority.insert(priority_key(tail), sender);
+                self.tails_by_limit.insert(limit_key(tail), sender);
             }
         }
         if before.gapped_tail != after.gapped_tail {
@@ -150,38 +132,25 @@ impl Indexes {
 
     /// Returns the queue tail to evict next: first those behind a nonce gap; then the one
     /// furthest below the base fee; then the one with the lowest priority.
-    pub(super) fn cheapest(&mut self, senders: &Senders) -> Option<EvictionCandidate> {
+    pub(super) fn cheapest(&self) -> Option<EvictionCandidate> {
         if let Some(gapped) = self.cheapest_gapped() {
             return Some(gapped);
         }
-        let tails = self.ready_tails.get_or_insert_with(|| {
-            let mut tails = ReadyTails::default();
-            // Every queue with a ready tail has a head.
-            for (_, sender) in self.heads.values() {
-                let queue = senders.get(sender).expect("each head has a queue");
-                if let Some(tail) = &queue.index_data.ready_tail {
-                    tails.insert(tail, *sender);
-                }
-            }
-            tails
-        });
-        let (standing, sender) = match tails.by_limit.first_key_value() {
+        let (standing, sender) = match self.tails_by_limit.first_key_value() {
             Some(((limit, _), &sender)) if *limit < self.base_fee => {
                 (Standing::Underpriced, sender)
             }
-            _ => (Standing::Ready, *tails.by_priority.first_key_value()?.1),
+            _ => (
+                Standing::Ready,
+                *self.tails_by_priority.first_key_value()?.1,
+            ),
         };
-        let priority = tails.by_priority.first_key_value()?.0.0;
+        let priority = self.tails_by_priority.first_key_value()?.0.0;
         Some(EvictionCandidate {
             sender,
             standing,
             priority,
         })
-    }
-
-    /// Stops maintaining the index for [`Self::cheapest`], until its next call.
-    pub(super) fn drop_ready_tails(&mut self) {
-        self.ready_tails = None;
     }
 
     pub(super) fn cheapest_gapped(&self) -> Option<EvictionCandidate> {

@@ -1,6 +1,6 @@
-//! Transaction ids and addresses as map keys. Lookups are the most frequent operation of the pool.
+//! Transaction ids as map keys. Lookups are the most frequent operation of the pool.
 
-use std::hash::{BuildHasher, BuildHasherDefault, Hasher};
+use std::hash::{BuildHasherDefault, Hasher};
 
 use pyralog_primitives::{Hash, SignedTransactionId, TransactionId};
 
@@ -22,16 +22,13 @@ impl std::hash::Hash for IdKey {
     clippy::disallowed_types,
     reason = "behind `Lookup`, nothing iterates, so that the order cannot be seen"
 )]
-type Table<K, V, S> = std::collections::HashMap<K, V, S>;
-
-/// [`Lookup`] with a secret hash key, for keys that an attacker can choose or reuse.
-pub(super) type KeyedLookup<K, V> = Lookup<K, V, std::hash::RandomState>;
+type Table<K, V> = std::collections::HashMap<K, V, BuildHasherDefault<WordHasher>>;
 
 /// Hash map without iteration: its order is arbitrary and must not affect results.
 #[derive(Clone, Debug)]
-pub(super) struct Lookup<K, V, S = BuildHasherDefault<WordHasher>>(Table<K, V, S>);
+pub(super) struct Lookup<K, V>(Table<K, V>);
 
-impl<K: Eq + std::hash::Hash, V, S: BuildHasher + Default> Lookup<K, V, S> {
+impl<K: Eq + std::hash::Hash, V> Lookup<K, V> {
     pub(super) fn new() -> Self {
         Self(Table::default())
     }
@@ -50,10 +47,6 @@ impl<K: Eq + std::hash::Hash, V, S: BuildHasher + Default> Lookup<K, V, S> {
 
     pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.0.get_mut(key)
-    }
-
-    pub(super) fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
-        self.0.entry(key).or_insert_with(value)
     }
 
     pub(super) fn insert(&mut self, key: K, value: V) -> Option<V> {

@@ -3,7 +3,7 @@
 //! All other modules change it only through [`Mempool::put`] and [`Mempool::remove`],
 //! which keep queues, indexes and totals consistent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use pyralog_primitives::state::AccountState;
@@ -16,7 +16,7 @@ use super::Accounts;
 use super::index::Indexes;
 use super::key::{IdKey, Lookup};
 use super::pool_transaction::{ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction};
-use super::queue::{Arrival, Entry, Queue, Senders};
+use super::queue::{Arrival, Entry, Queue};
 use super::rules::AdmissionRules;
 use super::shielded::ShieldedIndex;
 use super::status::{EvictionReason, Past, RemovalReason, RemovedTransaction, Standing, Status};
@@ -98,7 +98,8 @@ pub struct Mempool {
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
-    pub(super) senders: Senders,
+    /// Boxed, because the map moves its values at each insertion and removal.
+    pub(super) senders: BTreeMap<Address, Box<Queue>>,
     ids: Lookup<IdKey, (Address, Nonce)>,
     /// Transactions by id of body and signature, as listed in blocks.
     signed_ids: Lookup<IdKey, PoolTransaction>,
@@ -141,7 +142,7 @@ impl Mempool {
             rate_limit: None,
             limits,
             height,
-            senders: Senders::new(),
+            senders: BTreeMap::new(),
             ids: Lookup::new(),
             signed_ids: Lookup::new(),
             expiry: BTreeMap::new(),
@@ -198,11 +199,8 @@ impl Mempool {
 
     /// Returns the pending transaction with this id.
     pub fn get(&self, id: &TransactionId) -> Option<&PoolTransaction> {
-        self.get_at(*self.ids.get(&(*id).into())?)
-    }
-
-    fn get_at(&self, (sender, nonce): (Address, Nonce)) -> Option<&PoolTransaction> {
-        Some(&self.senders.get(&sender)?.get(nonce)?.transaction)
+        let (sender, nonce) = self.ids.get(&(*id).into())?;
+        Some(&self.senders.get(sender)?.get(*nonce)?.transaction)
     }
 
     /// Returns the pending transaction with this id and signature.
@@ -274,11 +272,8 @@ impl Mempool {
 
     /// Iterates over all pending transactions, by sender, then by nonce.
     pub fn pending(&self) -> impl Iterator<Item = &PoolTransaction> {
-        let mut positions: Vec<&(Address, Nonce)> = self.expiry.values().collect();
-        positions.sort_unstable();
-        positions
-            .into_iter()
-            .filter_map(|position| self.get_at(*position))
+        let entries = self.senders.values().flat_map(|queue| queue.entries());
+        entries.map(|entry| &entry.transaction)
     }
 
     /// Adds a transaction at a free nonce. `account` is used only if the sender has no
@@ -295,19 +290,23 @@ impl Mempool {
         self.shielded.insert(checked.body(), (sender, nonce));
         let queue = self
             .senders
-            .get_or_insert_with(sender, || Box::new(Queue::new(account)));
+            .entry(sender)
+            .or_insert_with(|| Box::new(Queue::new(account)));
         queue.insert(entry);
         refresh(&mut self.indexes, sender, queue);
     }
 
     /// Removes the transaction with this sender and nonce.
     pub(super) fn remove(&mut self, sender: Address, nonce: Nonce) -> Option<RemovedEntry> {
-        let queue = self.senders.get_mut(&sender)?;
+        let btree_map::Entry::Occupied(mut occupied) = self.senders.entry(sender) else {
+            return None;
+        };
+        let queue = occupied.get_mut();
         let entry = queue.remove(nonce)?;
         let account = queue.account;
         refresh(&mut self.indexes, sender, queue);
         if queue.entries().is_empty() {
-            self.senders.remove(&sender);
+            occupied.remove();
         }
         let checked = &entry.transaction;
         self.weight -= checked.weight().get();

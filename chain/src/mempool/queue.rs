@@ -1,9 +1,8 @@
 //! Queue of one sender's pending transactions, in nonce order.
 
 use pyralog_primitives::state::AccountState;
-use pyralog_primitives::{Address, Amount, ByteCount, Nonce};
+use pyralog_primitives::{Amount, ByteCount, Nonce};
 
-use super::key::KeyedLookup;
 use super::pool_transaction::PoolTransaction;
 use super::priority::Priority;
 use super::status::Standing;
@@ -38,9 +37,6 @@ impl Entry {
         }
     }
 }
-
-/// Queues by sender. They are boxed, so that unused slots of the table are small.
-pub(super) type Senders = KeyedLookup<Address, Box<Queue>>;
 
 /// Pending transactions of one sender. A queue in the pool is never empty.
 #[derive(Clone, Debug)]

@@ -84,3 +84,28 @@ typed_hash!(
     /// The root of the state tree.
     StateRoot
 );
+
+/// First eight bytes of a [`SignedTransactionId`]. It is only a hint: an attacker can create two
+/// transactions with the same short id.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    borsh::BorshSerialize,
+    borsh::BorshDeserialize,
+)]
+pub struct ShortId(u64);
+
+impl From<SignedTransactionId> for ShortId {
+    fn from(id: SignedTransactionId) -> Self {
+        let hash = id.get();
+        let prefix = hash.as_bytes().first_chunk().expect("a hash is longer");
+        // The codec is little-endian too, so the encoding is the prefix itself.
+        Self(u64::from_le_bytes(*prefix))
+    }
+}

@@ -55,7 +55,7 @@ pub use amount::Amount;
 pub use basis_points::BasisPoints;
 pub use hash::{Domain, DomainHasher, Hash};
 pub use ids::{
-    BlockId, CertificateHash, GenesisHash, ParametersHash, SignedTransactionId, StateRoot,
+    BlockId, CertificateHash, GenesisHash, ParametersHash, ShortId, SignedTransactionId, StateRoot,
     TransactionId,
 };
 pub use keys::{Address, AddressError, BadSignature, PublicKey, SecretKey, Signature, WeakKey};

@@ -18,7 +18,7 @@ mod source_queues;
 use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::SignatureStatus;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::{SignedTransactionId, TimestampMs, TransactionId};
+use pyralog_primitives::{ShortId, SignedTransactionId, TimestampMs, TransactionId};
 
 use self::source_queues::{ReleasedTransaction, SourceQueues};
 use super::admit::AdmissionState;
@@ -241,7 +241,13 @@ impl AdmissionQueue {
 
     /// Returns an unverified transaction that is queued or in a batch.
     pub fn get(&self, signed_id: &SignedTransactionId) -> Option<&Transaction> {
-        self.queues.get(signed_id).map(PoolTransaction::transaction)
+        let found = self.queues.get((*signed_id).into())?;
+        (found.signed_id() == *signed_id).then(|| found.transaction())
+    }
+
+    /// Returns the full id of a transaction that is queued or in a batch.
+    pub fn resolve_short_id(&self, id: ShortId) -> Option<SignedTransactionId> {
+        self.queues.get(id).map(PoolTransaction::signed_id)
     }
 
     /// Returns the number of queued transactions, without those in batches.

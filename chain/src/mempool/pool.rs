@@ -9,7 +9,8 @@ use std::sync::Arc;
 use pyralog_primitives::state::AccountState;
 use pyralog_primitives::transaction::{NONCE_GAP_MAX, TRANSACTION_BYTES_MAX};
 use pyralog_primitives::{
-    Address, Amount, ByteCount, Height, Nonce, SignedTransactionId, TimestampMs, TransactionId,
+    Address, Amount, ByteCount, Height, Nonce, ShortId, SignedTransactionId, TimestampMs,
+    TransactionId,
 };
 
 use super::Accounts;
@@ -101,8 +102,9 @@ pub struct Mempool {
     /// Boxed, because the map moves its values at each insertion and removal.
     pub(super) senders: BTreeMap<Address, Box<Queue>>,
     ids: Lookup<IdKey, (Address, Nonce)>,
-    /// Transactions by id of body and signature, as listed in blocks.
-    signed_ids: Lookup<IdKey, PoolTransaction>,
+    /// Transactions as compact blocks list them. After a collision, some are missing here, and the
+    /// node fetches them from the proposer.
+    short_ids: Lookup<ShortId, PoolTransaction>,
     /// Positions by the last height at which the transaction is valid.
     expiry: BTreeMap<(Height, Arrival), (Address, Nonce)>,
     pub(super) shielded: ShieldedIndex,
@@ -144,7 +146,7 @@ impl Mempool {
             height,
             senders: BTreeMap::new(),
             ids: Lookup::new(),
-            signed_ids: Lookup::new(),
+            short_ids: Lookup::new(),
             expiry: BTreeMap::new(),
             shielded: ShieldedIndex::default(),
             shielded_deposit: Amount::ZERO,
@@ -203,9 +205,16 @@ impl Mempool {
         Some(&self.senders.get(sender)?.get(*nonce)?.transaction)
     }
 
-    /// Returns the pending transaction with this id and signature.
+    /// Returns the pending transaction with this id and signature. It may miss one whose short id
+    /// has collided.
     pub fn get_signed(&self, id: &SignedTransactionId) -> Option<&PoolTransaction> {
-        self.signed_ids.get(&(*id).into())
+        self.get_by_short_id((*id).into())
+            .filter(|found| found.signed_id() == *id)
+    }
+
+    /// Returns a pending transaction with this short id.
+    pub fn get_by_short_id(&self, id: ShortId) -> Option<&PoolTransaction> {
+        self.short_ids.get(&id)
     }
 
     /// Returns a transaction and its sender's following ones, as far as blocks could
@@ -284,7 +293,7 @@ impl Mempool {
         self.weight += checked.weight().get();
         self.ids.insert(checked.id().into(), (sender, nonce));
         let signed_id = checked.signed_id();
-        self.signed_ids.insert(signed_id.into(), checked.clone());
+        self.short_ids.insert(signed_id.into(), checked.clone());
         let last = (checked.body().valid_until, entry.arrival);
         self.expiry.insert(last, (sender, nonce));
         self.shielded.insert(checked.body(), (sender, nonce));
@@ -311,7 +320,7 @@ impl Mempool {
         let checked = &entry.transaction;
         self.weight -= checked.weight().get();
         self.ids.remove(&checked.id().into());
-        self.signed_ids.remove(&checked.signed_id().into());
+        self.short_ids.remove(&checked.signed_id().into());
         self.expiry
             .remove(&(checked.body().valid_until, entry.arrival));
         self.shielded.remove(checked.body(), (sender, nonce));

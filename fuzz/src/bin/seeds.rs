@@ -228,8 +228,12 @@ fn golden_values<T: Canonical>(decoder: &str) -> Vec<T> {
 
 fn block_messages() -> Vec<Vec<u8>> {
     let blocks = golden_values::<Block>("block").into_iter();
-    let compact = |block| BlockMessage::Compact(Box::new(CompactBlock::from_block(&block)));
-    blocks.map(|block| compact(block).encode()).collect()
+    let messages = blocks.flat_map(|block| {
+        let compact = Box::new(CompactBlock::from_block(&block));
+        let short = BlockMessage::ShortCompact(Box::new(compact.to_short()));
+        [BlockMessage::Compact(compact).encode(), short.encode()]
+    });
+    messages.collect()
 }
 
 fn final_blocks() -> FinalBlocks {

@@ -5,6 +5,7 @@ mod effects;
 mod forks;
 mod heights;
 mod receive;
+mod short_ids;
 mod startup_sync;
 mod sync;
 
@@ -20,6 +21,7 @@ use pyralog_primitives::{Address, BlockId, DurationMs, Height};
 use pyralog_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 
 use self::forks::Forks;
+use self::short_ids::Reconstructions;
 use self::startup_sync::StartupSync;
 use crate::candidates::Candidates;
 use crate::error::{Halt, Violation, Warning};
@@ -72,6 +74,7 @@ pub struct Driver<E, S, D> {
     has_pending: bool,
     durable_height: Height,
     candidates: Candidates,
+    reconstructions: Reconstructions,
     /// The last final block.
     last_final_block: Option<BlockId>,
     /// Certificate of the last final block, until the block is durable.
@@ -157,6 +160,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             has_pending: false,
             durable_height: durable,
             candidates: Candidates::default(),
+            reconstructions: Reconstructions::default(),
             last_final_block: None,
             pending_certificate: None,
             peers: PeerBudgets::default(),
@@ -329,6 +333,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
             Event::Verified(response) => self.on_verified(response)?,
             Event::Served { to, bytes } => self.on_served(to, bytes),
+            Event::ShortIdsResolved { from, block, ids } => {
+                self.on_short_ids_resolved(from, block, ids)?
+            }
             Event::MempoolSearched {
                 block,
                 transactions,

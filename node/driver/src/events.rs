@@ -12,7 +12,8 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::{Evidence, Offence};
 use pyralog_primitives::{
-    BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, SignedTransactionId,
+    BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, ShortId,
+    SignedTransactionId,
 };
 use pyralog_sync::{BlocksResponse, RequestId, VerifiedResponse};
 
@@ -111,6 +112,15 @@ pub enum Event {
         /// Length of the response.
         bytes: ByteCount,
     },
+    /// Response to [`Command::ResolveShortIds`].
+    ShortIdsResolved {
+        /// Peer that sent the block.
+        from: PeerId,
+        /// The block.
+        block: BlockId,
+        /// The full ids, in order; `None` if the mempool lacks the transaction.
+        ids: Vec<Option<SignedTransactionId>>,
+    },
     /// Response to [`Command::SearchMempool`].
     MempoolSearched {
         /// The block.
@@ -183,6 +193,15 @@ pub enum Command {
         body: FullBlock,
         /// Certificate of the block.
         certificate: Certificate,
+    },
+    /// Looks up short ids in the mempool. The host responds with [`Event::ShortIdsResolved`].
+    ResolveShortIds {
+        /// Peer that sent the block.
+        from: PeerId,
+        /// The block.
+        block: BlockId,
+        /// Short ids of its transactions.
+        ids: Vec<ShortId>,
     },
     /// Searches the mempool for transactions. The host responds with [`Event::MempoolSearched`].
     SearchMempool {

@@ -13,7 +13,7 @@ use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, DecodeError, List};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{BlockId, ByteCount, Hash, LeafIndex, SignedTransactionId};
+use pyralog_primitives::{BlockId, ByteCount, Hash, LeafIndex, ShortId, SignedTransactionId};
 use pyralog_sync::SyncMessage;
 
 /// Maximum length of the transactions in one response. Too low: more round trips. Too
@@ -115,6 +115,8 @@ pub enum BlockMessage {
     },
     /// A message about blocks that are not final, on a chain with forks.
     Forks(pyralog_forks::Message),
+    /// A compact block with short ids, sent with its proposal.
+    ShortCompact(Box<CompactBlock<ShortId>>),
 }
 
 impl Canonical for BlockMessage {
@@ -133,15 +135,27 @@ const _: () = {
 
 /// A block without its transactions.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct CompactBlock {
+pub struct CompactBlock<Id = SignedTransactionId> {
     /// Header of the block.
     pub header: Header,
     /// Ids of its transactions. An id covers the signature.
-    pub transactions: List<SignedTransactionId, BLOCK_TRANSACTION_COUNT_MAX>,
+    pub transactions: List<Id, BLOCK_TRANSACTION_COUNT_MAX>,
     /// Evidence in the block.
     pub evidence: List<Evidence, BLOCK_EVIDENCE_COUNT_MAX>,
     /// Certificate of the parent.
     pub parent_certificate: Option<Certificate>,
+}
+
+impl<Id> CompactBlock<Id> {
+    /// Returns the block with other ids, one for each transaction.
+    pub(crate) fn with_ids<T>(&self, ids: Vec<T>) -> CompactBlock<T> {
+        CompactBlock {
+            header: self.header.clone(),
+            transactions: List::new(ids).expect("both lists have the same limit"),
+            evidence: self.evidence.clone(),
+            parent_certificate: self.parent_certificate.clone(),
+        }
+    }
 }
 
 impl CompactBlock {
@@ -154,6 +168,11 @@ impl CompactBlock {
             evidence: block.evidence.clone(),
             parent_certificate: block.parent_certificate.clone(),
         }
+    }
+
+    /// Returns the block with short ids.
+    pub fn to_short(&self) -> CompactBlock<ShortId> {
+        self.with_ids(self.transactions.iter().map(|id| (*id).into()).collect())
     }
 
     /// Returns the full block with these transactions.

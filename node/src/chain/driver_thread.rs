@@ -183,20 +183,24 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                     self.submit_work(ExecutionTask::Finalize { body, certificate })
                         .await;
                 }
+                Command::ResolveShortIds { from, block, ids } => {
+                    let pool = self.pool.clone();
+                    self.spawn_event(async move {
+                        let ids = pool.resolve_short_ids(ids).await;
+                        Event::ShortIdsResolved { from, block, ids }
+                    });
+                }
                 Command::SearchMempool {
                     block,
                     transactions,
                 } => {
-                    let (pool, events) = (self.pool.clone(), self.events.clone());
-                    let timeout = self.verifier_timeout;
-                    tokio::spawn(async move {
+                    let (pool, timeout) = (self.pool.clone(), self.verifier_timeout);
+                    self.spawn_event(async move {
                         let transactions = pool.find(transactions, timeout).await;
-                        let event = Event::MempoolSearched {
+                        Event::MempoolSearched {
                             block,
                             transactions,
-                        };
-                        // The receiver is gone once the driver has stopped.
-                        let _ = events.send(event).await;
+                        }
                     });
                 }
                 Command::Serve {
@@ -237,6 +241,15 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                 Command::Warn(warning) => tracing::error!("{warning}"),
             }
         }
+    }
+
+    /// Runs a task in the background, and queues its result for the driver.
+    fn spawn_event(&self, task: impl Future<Output = Event> + Send + 'static) {
+        let events = self.events.clone();
+        tokio::spawn(async move {
+            // The receiver is gone once the driver has stopped.
+            let _ = events.send(task.await).await;
+        });
     }
 
     async fn build_if_due(&mut self) {

@@ -9,7 +9,9 @@ use pyralog_chain::mempool::{
 };
 use pyralog_driver::FoundTransaction;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::{Address, Amount, ByteCount, Nonce, SignedTransactionId, TransactionId};
+use pyralog_primitives::{
+    Address, Amount, ByteCount, Nonce, ShortId, SignedTransactionId, TransactionId,
+};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::thread::MempoolUpdate;
@@ -44,6 +46,10 @@ pub(super) enum ChainRequest {
         base_fee: Amount,
         space: BlockSpace,
         reply: oneshot::Sender<Vec<PoolTransaction>>,
+    },
+    ResolveShortIds {
+        ids: Vec<ShortId>,
+        reply: oneshot::Sender<Vec<Option<SignedTransactionId>>>,
     },
     Find {
         transactions: Vec<SignedTransactionId>,
@@ -221,6 +227,21 @@ impl PoolHandle {
             return Vec::new();
         }
         candidates.await.unwrap_or_default()
+    }
+
+    /// Returns the full ids of transactions that are pending or queued.
+    pub(crate) async fn resolve_short_ids(
+        &self,
+        ids: Vec<ShortId>,
+    ) -> Vec<Option<SignedTransactionId>> {
+        let count = ids.len();
+        let (reply, resolved) = oneshot::channel();
+        // If the mempool has stopped, this drops `reply`.
+        let _ = self
+            .chain_requests
+            .send(ChainRequest::ResolveShortIds { ids, reply })
+            .await;
+        resolved.await.unwrap_or_else(|_| vec![None; count])
     }
 
     /// Finds transactions that are pending or queued. Waits up to `timeout` for the verification of the

@@ -370,6 +370,16 @@ impl PoolThread {
                     self.pool.candidates(base_fee, space).cloned().collect();
                 let _ = reply.send(candidates);
             }
+            ChainRequest::ResolveShortIds { ids, reply } => {
+                let resolve = |id| {
+                    let pending = self
+                        .pool
+                        .get_by_short_id(id)
+                        .map(PoolTransaction::signed_id);
+                    pending.or_else(|| self.admission.resolve_short_id(id))
+                };
+                let _ = reply.send(ids.into_iter().map(resolve).collect());
+            }
             ChainRequest::Find {
                 transactions,
                 timeout,

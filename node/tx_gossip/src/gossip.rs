@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use pyralog_chain::mempool::{PoolTransaction, Source};
 use pyralog_p2p::PeerId;
+use pyralog_primitives::ShortId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 
 use crate::message::{
     BATCH_TRANSACTION_COUNT_MAX, BatchAck, BatchId, BatchIndex, IDS_COUNT_MAX, IN_FLIGHT_COUNT_MAX,
-    OutgoingMessage, ShortId, Submission, TxMessage,
+    OutgoingMessage, Submission, TxMessage,
 };
 use crate::outbox::{BatchBuilder, Outbox, Position, QueuedTransaction};
 use crate::recent::RecentIds;

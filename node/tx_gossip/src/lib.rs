@@ -40,5 +40,5 @@ mod recent;
 pub use gossip::{ATTEMPT_COUNT_MAX, IN_FLIGHT_BYTES_MAX, ReadyTransaction, TxGossip};
 pub use message::{
     BATCH_TRANSACTION_COUNT_MAX, BatchAck, BatchId, BatchIndex, IN_FLIGHT_COUNT_MAX,
-    OutgoingMessage, ShortId, Submission, TxMessage,
+    OutgoingMessage, Submission, TxMessage,
 };

@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_p2p::{Channel, PeerId};
-use pyralog_primitives::SignedTransactionId;
+use pyralog_primitives::ShortId;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::transaction::{TRANSACTION_BYTES_MAX, Transaction};
 
@@ -55,21 +55,6 @@ const _: () = assert!(
     BATCH_TRANSACTION_COUNT_MAX <= u8::MAX as usize,
     "each has an index"
 );
-
-/// First bytes of a transaction id. An attacker can create two transactions with the same
-/// short id; then one of them does not propagate by announcements.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize,
-)]
-pub struct ShortId([u8; 8]);
-
-impl From<SignedTransactionId> for ShortId {
-    fn from(id: SignedTransactionId) -> Self {
-        let bytes = id.get();
-        let first = bytes.as_bytes().first_chunk();
-        Self(*first.expect("a hash is longer"))
-    }
-}
 
 /// Acknowledgement of a batch that the mempool has processed.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

@@ -7,7 +7,7 @@
 
 use std::collections::HashSet;
 
-use crate::message::ShortId;
+use pyralog_primitives::ShortId;
 
 /// Stores at least the last `capacity` ids, and at most twice as many.
 #[derive(Debug)]

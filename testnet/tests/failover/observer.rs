@@ -169,28 +169,35 @@ impl Observations {
                 }
             }
             NetworkMessage::Block(BlockMessage::Compact(block)) => {
-                if let Some(Certificate::Quorum {
-                    height,
-                    round,
-                    value,
-                    signers,
-                    ..
-                }) = block.parent_certificate
-                    && signers.contains(self.validator.1)
-                {
-                    let precommit = Statement::Vote {
-                        kind: VoteKind::Precommit,
-                        height,
-                        round,
-                        value: Some(value),
-                    };
-                    self.on_signature(None, precommit);
-                }
+                self.on_certificate(block.parent_certificate)
+            }
+            NetworkMessage::Block(BlockMessage::ShortCompact(block)) => {
+                self.on_certificate(block.parent_certificate)
             }
             NetworkMessage::Sync(SyncMessage::Status { height }) => {
                 self.nodes[node].height = Some(height);
             }
             NetworkMessage::Block(_) | NetworkMessage::Sync(_) => {}
+        }
+    }
+
+    fn on_certificate(&mut self, certificate: Option<Certificate>) {
+        if let Some(Certificate::Quorum {
+            height,
+            round,
+            value,
+            signers,
+            ..
+        }) = certificate
+            && signers.contains(self.validator.1)
+        {
+            let precommit = Statement::Vote {
+                kind: VoteKind::Precommit,
+                height,
+                round,
+                value: Some(value),
+            };
+            self.on_signature(None, precommit);
         }
     }
 

@@ -15,7 +15,7 @@ use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{
-    Address, Height, Nonce, SecretKey, SignedTransactionId, TimestampMs, TransactionId,
+    Address, Height, Nonce, SecretKey, ShortId, SignedTransactionId, TimestampMs, TransactionId,
 };
 
 use crate::fault::{Micros, UnsyncedOutcome};
@@ -84,6 +84,13 @@ impl Pool {
 
     pub(crate) fn get(&self, id: &SignedTransactionId) -> Option<Transaction> {
         self.waiting.get(self.ids.get(id)?).cloned()
+    }
+
+    pub(crate) fn resolve_short_id(&self, short: ShortId) -> Option<SignedTransactionId> {
+        self.ids
+            .keys()
+            .copied()
+            .find(|id| ShortId::from(*id) == short)
     }
 
     pub(crate) fn remove_included(&mut self, block: &Block) {

@@ -548,6 +548,17 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 running.pending.push_back(Pending { batch, tip });
                 self.schedule_commit(who, finalized.next);
             }
+            Command::ResolveShortIds { from, block, ids } => {
+                let ids = ids
+                    .into_iter()
+                    .map(|id| running.pool.resolve_short_id(id))
+                    .collect();
+                self.schedule_after(
+                    who,
+                    LEDGER_SPAN,
+                    Event::ShortIdsResolved { from, block, ids },
+                );
+            }
             Command::SearchMempool {
                 block,
                 transactions,

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use pyralog_primitives::{ByteCount, SignedTransactionId};
+use pyralog_primitives::{ByteCount, ShortId, SignedTransactionId};
 
 use super::{Source, Suspects};
 use crate::mempool::batch::{Batch, Group, QueuedTransaction, SignatureCheck};
-use crate::mempool::key::{IdKey, Lookup};
+use crate::mempool::key::Lookup;
 use crate::mempool::pool::Mempool;
 use crate::mempool::pool_transaction::PoolTransaction;
 
@@ -45,8 +45,8 @@ pub(super) struct SourceQueues {
     by_source: BTreeMap<Source, SourceQueue>,
     /// Sources with queued transactions, in round-robin order.
     round_robin: RoundRobin,
-    /// Transactions that are queued or in a batch.
-    known: Lookup<IdKey, KnownTransaction>,
+    /// Transactions that are queued or in a batch. No two of them have the same short id.
+    known: Lookup<ShortId, KnownTransaction>,
 }
 
 /// Weighted round-robin order of sources.
@@ -122,14 +122,19 @@ impl SourceQueues {
     }
 
     /// Returns an unverified transaction that is queued or in a batch.
-    pub(super) fn get(&self, id: &SignedTransactionId) -> Option<&PoolTransaction> {
-        Some(&self.known.get(&(*id).into())?.transaction)
+    pub(super) fn get(&self, id: ShortId) -> Option<&PoolTransaction> {
+        Some(&self.known.get(&id)?.transaction)
     }
 
     /// Records a further source of a known transaction. Returns `None` if the transaction
-    /// is not queued, `Some(false)` if there is no capacity for another source.
+    /// is not queued, `Some(false)` if there is no capacity for another source, or if another
+    /// queued transaction has the same short id.
     pub(super) fn add_source(&mut self, source: Source, id: &SignedTransactionId) -> Option<bool> {
-        let vouchers = &mut self.known.get_mut(&(*id).into())?.other_sources;
+        let known = self.known.get_mut(&(*id).into())?;
+        if known.transaction.signed_id() != *id {
+            return Some(false);
+        }
+        let vouchers = &mut known.other_sources;
         if vouchers.contains(&source) {
             return Some(true);
         }

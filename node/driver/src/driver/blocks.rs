@@ -43,7 +43,7 @@ const MESSAGE_DELAY_MAX: DurationMs = DurationMs::new(10_000);
 const PARALLEL_REQUEST_COUNT_MAX: usize = 8;
 /// Maximum number of transactions in one request. Too low: small ones do not fill a
 /// response. Too high: a long request is sent for more than one response can hold.
-const REQUEST_TRANSACTION_COUNT_MAX: usize = 16_384;
+pub(super) const REQUEST_TRANSACTION_COUNT_MAX: usize = 16_384;
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Handles a block that the ledger built and executed for this node.
@@ -246,9 +246,11 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             fetch.retry_at = retry_at;
         }
         for peer in self.next_holders(&block, asked, count) {
+            // A reconstruction from short ids counts as the first request to its sender.
+            let is_in_flight = asked == 0 && self.is_reconstructing(peer, block);
             // During the search of the mempool, no request is sent and no peer is
             // skipped.
-            if self.request_from(block, peer)
+            if (is_in_flight || self.request_from(block, peer))
                 && let Some(fetch) = self.candidates.fetch_mut(&block)
             {
                 fetch.request_count += 1;
@@ -303,6 +305,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             BlockMessage::Forks(message) => self.on_forks_message(from, message)?,
             _ if self.forks.is_some() => {}
             BlockMessage::Compact(compact) => self.on_compact(*compact, from)?,
+            BlockMessage::ShortCompact(compact) => self.on_short_compact(compact, from),
             BlockMessage::GetBlock { block } => self.serve_block(&block, from),
             BlockMessage::GetTransactions { block, indexes } => {
                 self.serve_transactions(block, &indexes, from);
@@ -310,22 +313,37 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             BlockMessage::Transactions {
                 block,
                 transactions,
-            } => self.on_transactions(block, transactions.into_vec(), from)?,
+            } => {
+                self.resolve_from_response(from, block, &transactions)?;
+                self.on_transactions(block, transactions.into_vec(), from)?;
+            }
         }
         Ok(())
     }
 
+    /// Reports whether a height is the current or the next one.
+    pub(super) fn accepts_blocks_at(&self, height: Height) -> bool {
+        height == self.current.height || Some(height) == self.current.height.next()
+    }
+
     fn on_compact(&mut self, compact: CompactBlock, from: PeerId) -> Result<(), Halt> {
-        let height = compact.header.height;
-        if height != self.current.height && Some(height) != self.current.height.next() {
-            return Ok(());
-        }
         let block = compact.header.id();
-        let added = self.candidates.add_compact(compact, from);
-        if added == AddOutcome::Mismatch {
+        if self.accepts_blocks_at(compact.header.height)
+            && self.add_compact(block, compact, from)? == AddOutcome::Mismatch
+        {
             self.report(from, Violation::BlockMismatch(block));
-            return Ok(());
         }
+        Ok(())
+    }
+
+    /// Adds a compact block if it matches its header, and searches the mempool for its transactions.
+    pub(super) fn add_compact(
+        &mut self,
+        block: BlockId,
+        compact: CompactBlock,
+        from: PeerId,
+    ) -> Result<AddOutcome, Halt> {
+        let added = self.candidates.add_compact(compact, from);
         if added == AddOutcome::CompactBlockAdded {
             // The sender has the transactions too, so it gets the first request.
             if let Some(fetch) = self.candidates.fetch_mut(&block) {
@@ -333,7 +351,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
             self.search_mempool(block)?;
         }
-        Ok(())
+        Ok(added)
     }
 
     /// Searches the mempool for the transactions of a block.

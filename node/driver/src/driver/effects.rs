@@ -18,6 +18,9 @@ use crate::signer::{SignError, Signer};
 /// validator can double-sign at few positions; evidence beyond that waits at other nodes.
 /// Too high: more evidence is verified again whenever a block is built.
 const EVIDENCE_COUNT_MAX: usize = 64;
+/// Number of transactions from which a block is broadcast with short ids. Too low: an idle network
+/// waits for a further lookup in the mempool. Too high: more traffic.
+const SHORT_ID_COUNT_MIN: usize = 4;
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Applies an effect of the engine.
@@ -132,8 +135,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if let Some(candidate) = self.candidates.get_mut(&block)
             && !std::mem::replace(&mut candidate.is_broadcast, true)
         {
-            let compact = Box::new(CompactBlock::clone(&compact));
-            self.send(Recipients::All, BlockMessage::Compact(compact));
+            let message = if compact.transactions.len() < SHORT_ID_COUNT_MIN {
+                BlockMessage::Compact(Box::new(CompactBlock::clone(&compact)))
+            } else {
+                BlockMessage::ShortCompact(Box::new(compact.to_short()))
+            };
+            self.send(Recipients::All, message);
         }
     }
 

@@ -197,6 +197,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.stage = Stage::Waiting;
         self.is_abstaining = false;
         self.candidates.prune(done, self.last_final_block);
+        self.reconstructions.prune(done);
         self.timers.retain(|wake, _| match wake {
             TimerKind::Engine(timer) => timer.height() > done,
             TimerKind::Sync | TimerKind::Status | TimerKind::StartupSync | TimerKind::Forks => true,

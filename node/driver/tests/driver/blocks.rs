@@ -17,7 +17,7 @@ use crate::scripted_engine::ScriptedEngine;
 use crate::setup::{address, height, peer, transfer};
 use crate::subject::Subject;
 
-fn compact(block: &Block) -> BlockMessage {
+pub(crate) fn compact(block: &Block) -> BlockMessage {
     BlockMessage::Compact(Box::new(CompactBlock::from_block(block)))
 }
 
@@ -29,7 +29,7 @@ fn compact_with_time(block: &Block, time: u64) -> BlockMessage {
 }
 
 /// Builds a block of the first proposer with this many transfers.
-fn build_block<E: Engine>(subject: &mut Subject<E>, transfers: u64) -> Arc<Block> {
+pub(crate) fn build_block<E: Engine>(subject: &mut Subject<E>, transfers: u64) -> Arc<Block> {
     let network = subject.node.genesis.hash();
     let transactions = (0..transfers).map(|number| transfer(network, number));
     let transactions = transactions.collect();
@@ -39,14 +39,17 @@ fn build_block<E: Engine>(subject: &mut Subject<E>, transfers: u64) -> Arc<Block
         .build_block(primary, 1_000, transactions, Vec::new())
 }
 
-fn propose<E: Engine>(subject: &mut Subject<E>, block: BlockId) {
+pub(crate) fn propose<E: Engine>(subject: &mut Subject<E>, block: BlockId) {
     let primary = subject.primary;
     let proposal = subject.builder.proposal(primary, height(1), block);
     subject.receive(primary, proposal);
 }
 
 /// Creates a response with these transactions of a block.
-fn transactions_response(block: &Block, indexes: impl IntoIterator<Item = usize>) -> BlockMessage {
+pub(crate) fn transactions_response(
+    block: &Block,
+    indexes: impl IntoIterator<Item = usize>,
+) -> BlockMessage {
     let transactions = indexes.into_iter().map(|index| {
         let transaction = block.transactions[index].clone();
         (LeafIndex::new(index as u64), transaction)
@@ -57,7 +60,7 @@ fn transactions_response(block: &Block, indexes: impl IntoIterator<Item = usize>
     }
 }
 
-fn requested_indexes(message: &NetworkMessage) -> Option<Vec<u64>> {
+pub(crate) fn requested_indexes(message: &NetworkMessage) -> Option<Vec<u64>> {
     match message {
         NetworkMessage::Block(BlockMessage::GetTransactions { indexes, .. }) => {
             Some(indexes.iter().map(|index| index.get()).collect())
@@ -71,7 +74,7 @@ fn is_transactions_request(message: &NetworkMessage) -> bool {
 }
 
 /// Returns the peers that were sent a request for a block since the last call.
-fn block_requests(subject: &mut Subject<Pbft>, block: BlockId) -> Vec<u8> {
+pub(crate) fn block_requests(subject: &mut Subject<Pbft>, block: BlockId) -> Vec<u8> {
     let get = BlockMessage::GetBlock { block }.into();
     subject.requested_peers(|message| *message == get)
 }

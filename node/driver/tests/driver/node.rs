@@ -21,7 +21,7 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{BlockId, Height, SignedTransactionId, TimestampMs};
+use pyralog_primitives::{BlockId, Height, ShortId, SignedTransactionId, TimestampMs};
 use pyralog_sync::FinalBlocks;
 
 use crate::durable::{Entry, check_durable, durable_entries};
@@ -287,6 +287,16 @@ impl<E: Engine> Node<E> {
                 }
                 self.pending_commits.push_back((finalized.batch, tip));
                 return Ok(Some(self.finalized_event(finalized.next)));
+            }
+            Command::ResolveShortIds { from, block, ids } => {
+                let resolve = |short| {
+                    self.pool
+                        .keys()
+                        .copied()
+                        .find(|id| ShortId::from(*id) == short)
+                };
+                let ids = ids.into_iter().map(resolve).collect();
+                return Ok(Some(Event::ShortIdsResolved { from, block, ids }));
             }
             Command::SearchMempool {
                 block,

@@ -320,6 +320,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
             Event::Durable(height) => {
                 self.durable_height = self.durable_height.max(height);
+                self.logs.on_durable(height);
                 let pending_height = self.pending_certificate.as_ref().map(Certificate::height);
                 if pending_height.is_some_and(|pending_height| pending_height <= height) {
                     self.pending_certificate = None;

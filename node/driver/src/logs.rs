@@ -278,13 +278,23 @@ impl<D: Disk> ConsensusLogs<D> {
             .is_some_and(|index| self.by_parity[index].bytes > EMPTY_BLOCK_THRESHOLD_BYTES)
     }
 
+    /// Records that the store has a height durably. A restart does not replay that height, so its last
+    /// entries need no sync.
+    pub(crate) fn on_durable(&mut self, height: Height) {
+        if let Some(current) = self.current
+            && self.by_parity[1 - current].wal.height() == Some(height)
+        {
+            self.unsynced[1 - current] = false;
+        }
+    }
+
     /// Reports whether there are entries to [sync](Self::sync).
     pub(crate) fn needs_sync(&self) -> bool {
         self.unsynced.contains(&true)
     }
 
-    /// Makes all entries durable, also those of the previous height, because messages of
-    /// the current height depend on them.
+    /// Makes all entries durable, also those of the previous height until its block is
+    /// durable, because messages of the current height depend on them.
     pub(crate) fn sync(&mut self) -> Result<(), WalError> {
         for (log, is_unsynced) in self.by_parity.iter_mut().zip(&mut self.unsynced) {
             if std::mem::take(is_unsynced) {

@@ -6,7 +6,7 @@
 //! block executed, once a validator has proposed it. [`Driver::on_checked`] passes the
 //! result to the engine, which votes. [`Driver::log_body`] writes the block to the log once
 //! a quorum has prevoted for it. [`Driver::finalize_decided`] passes the decided block to
-//! the ledger.
+//! the ledger. A block with [short ids](super::short_ids) is reconstructed first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

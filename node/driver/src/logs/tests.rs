@@ -84,3 +84,19 @@ fn sync_makes_the_log_of_the_previous_height_durable_too() {
         );
     }
 }
+
+#[test]
+fn only_the_previous_height_needs_no_sync_once_its_block_is_durable() {
+    let disks = [MemoryDisk::new(), MemoryDisk::new()];
+    let mut logs = ConsensusLogs::open(disks, Salt::default()).unwrap();
+    let [first, second, third] = [1, 2, 3].map(Height::new);
+    logs.start_height(second).unwrap();
+    logs.append(Entry::Record(&intent(0))).unwrap();
+    logs.on_durable(second);
+    assert!(logs.needs_sync(), "the validator may still sign here");
+    logs.start_height(third).unwrap();
+    logs.on_durable(first);
+    assert!(logs.needs_sync());
+    logs.on_durable(second);
+    assert!(!logs.needs_sync());
+}

@@ -14,6 +14,7 @@ use crate::network::{ALL_MESSAGES, Network};
 use crate::node::{Node, SentMessage};
 use crate::scripted_engine::ScriptedEngine;
 use crate::setup::{genesis, height, pbft, tendermint};
+use crate::subject::Subject;
 
 /// Starts a node whose engine returns these effects first.
 fn start_scripted_node(
@@ -133,6 +134,25 @@ fn signed_messages_are_durable_in_log_and_guard_before_they_are_sent() {
     }
     run(Network::new(ConsensusKind::Pbft, pbft, 4));
     run(Network::new(ConsensusKind::Tendermint, tendermint, 4));
+}
+
+/// Only the intent must be durable; the signed message would need a second sync.
+#[test]
+fn tendermint_sends_its_vote_without_a_second_sync() {
+    let mut subject = Subject::with_genesis(&genesis(ConsensusKind::Tendermint, 4), |own| {
+        tendermint(Some(own))
+    });
+    subject.connect_peers();
+    // Without a proposal, the validator prevotes for nil.
+    while subject.statements().is_empty() {
+        subject.advance_time(1);
+    }
+    assert_eq!(subject.statements(), [prevote()]);
+    let entries = durable_entries(&subject.node.disks, height(1));
+    assert_eq!(
+        entries.last(),
+        Some(&Entry::Record(Record::Intent(prevote())))
+    );
 }
 
 /// So peers can complete the block during the disk sync.

@@ -5,15 +5,20 @@ use std::sync::Arc;
 
 use pyralog_lock::LockFile;
 use pyralog_primitives::codec::Canonical;
+use rocksdb::properties::CUR_SIZE_ACTIVE_MEM_TABLE;
 use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, DBPinnableSlice, DBRawIterator, Env, ErrorKind,
-    ReadOptions, ReadTier, WriteBatch, WriteOptions,
+    FlushOptions, ReadOptions, ReadTier, WriteBatch, WriteOptions,
 };
 
 use crate::error::ReadError;
 use crate::family::Family;
 use crate::options::{SharedOptions, database_options, family_options, read_only_options};
 use crate::rows::{CanonicalValue, RowError, RowKey, RowValue, Rows};
+
+/// Size of a write batch from which it is flushed at once. Too low: small files. Too high: reads are
+/// slow after an import.
+const BULK_BATCH_BYTES: usize = 16 * 1024 * 1024;
 
 /// Open database.
 pub(crate) struct Engine {
@@ -143,15 +148,35 @@ impl Engine {
             Durability::WithNextSync => {}
             Durability::OnFlush => options.disable_wal(true),
         }
-        self.db.write_opt(batch.rows, &options)
+        let is_bulk = batch.bytes() >= BULK_BATCH_BYTES;
+        self.db.write_opt(batch.rows, &options)?;
+        if is_bulk {
+            self.flush_large_memtables();
+        }
+        Ok(())
+    }
+
+    /// Starts to flush the memtables that a bulk write has filled. `RocksDB` would wait for the next
+    /// write, and reads would search a large skip list until then.
+    fn flush_large_memtables(&self) {
+        let mut options = FlushOptions::default();
+        options.set_wait(false);
+        for family in self.families.iter().map(|family| self.family(*family)) {
+            let bytes = self
+                .db
+                .property_int_value_cf(family, CUR_SIZE_ACTIVE_MEM_TABLE);
+            if bytes.is_ok_and(|bytes| bytes >= Some(BULK_BATCH_BYTES as u64)) {
+                // The batch is written, so its caller must not fail. The next write reports an I/O error.
+                let _ = self.db.flush_cf_opt(family, &options);
+            }
+        }
     }
 
     /// Flushes all memtables to files.
     pub(crate) fn flush(&self) -> Result<(), rocksdb::Error> {
         let families = self.families.iter().map(|family| self.family(*family));
         let families: Vec<&ColumnFamily> = families.collect();
-        self.db
-            .flush_cfs_opt(&families, &rocksdb::FlushOptions::default())
+        self.db.flush_cfs_opt(&families, &FlushOptions::default())
     }
 }
 
@@ -503,5 +528,29 @@ impl Batch<'_> {
     /// Returns the size of the batch in bytes.
     pub fn bytes(&self) -> usize {
         self.rows.size_in_bytes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Options;
+    use crate::family::AccessPattern;
+
+    #[test]
+    fn bulk_write_flushes_only_the_family_that_it_fills() {
+        const FAMILIES: [Family; 2] =
+            [Family::new("rows", AccessPattern::PointReads), Family::META];
+        let engine = Engine::in_memory(&FAMILIES, &SharedOptions::of(&Options::default())).unwrap();
+        let families = FAMILIES.map(|family| engine.family(family));
+        for (bytes, expected) in [(1, [1, 1]), (BULK_BATCH_BYTES, [0, 2])] {
+            let mut batch = engine.batch();
+            batch.rows.put_cf(families[0], "key", vec![0; bytes]);
+            batch.rows.put_cf(families[1], "key", "value");
+            engine.write(batch, Durability::Synced).unwrap();
+            let property = rocksdb::properties::NUM_ENTRIES_ACTIVE_MEM_TABLE;
+            let count = |family| engine.db.property_int_value_cf(family, property).unwrap();
+            assert_eq!(families.map(count), expected.map(Some));
+        }
     }
 }

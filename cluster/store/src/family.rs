@@ -7,6 +7,7 @@ use std::fmt;
 pub struct Family {
     name: &'static str,
     access: AccessPattern,
+    pub(crate) has_small_memtables: bool,
 }
 
 /// Access pattern of a family.
@@ -26,7 +27,19 @@ impl Family {
 
     /// Declares a family.
     pub const fn new(name: &'static str, access: AccessPattern) -> Self {
-        Self { name, access }
+        Self {
+            name,
+            access,
+            has_small_memtables: false,
+        }
+    }
+
+    /// Selects small memtables: inserts are cheaper and flushes shorter, but reads search more files.
+    pub(crate) const fn with_small_memtables(self) -> Self {
+        Self {
+            has_small_memtables: true,
+            ..self
+        }
     }
 
     /// Returns the name on disk.

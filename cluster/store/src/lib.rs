@@ -36,7 +36,7 @@
 //!
 //! Bounded resources: the write-ahead log (128 MiB, after which memtables are flushed),
 //! memtables (256 MiB), the block cache ([`Options::cache`]), the cache of recent values
-//! (16 MiB), the engine's info logs (16 MiB), a page of events ([`MATCH_COUNT_MAX`]), the
+//! (64 MiB), the engine's info logs (16 MiB), a page of events ([`MATCH_COUNT_MAX`]), the
 //! batches of pruning and rollback. Only the state itself and the retained heights take
 //! unbounded space.
 //!

@@ -46,6 +46,9 @@ impl Default for Options {
 const WAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// Maximum size of all memtables together; further writes wait for the disk.
 const MEMTABLES_BYTES_MAX: usize = 256 * MIB;
+/// Size of a small memtable. Too low: more files and compactions. Too high: inserts miss the CPU cache,
+/// and the families are flushed together, which delays blocks.
+const SMALL_MEMTABLE_BYTES: usize = 8 * MIB;
 /// Maximum size of an info log file of the engine.
 const INFO_LOG_BYTES_MAX: usize = 4 * MIB;
 const INFO_LOG_COUNT_MAX: usize = 4;
@@ -107,7 +110,10 @@ pub(crate) fn family_options(family: Family, cache: &Cache) -> RocksOptions {
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
     table.set_format_version(6);
-    let mut options = RocksOptions::default();
+    // Without the delay, the engine rewrites a new bottommost file as soon as a snapshot is released.
+    let mut options = RocksOptions::default()
+        .get_options_from_string("bottommost_file_compaction_delay=3600")
+        .expect("the engine that is linked knows this option");
     options.set_compression_type(DBCompressionType::Lz4);
     options.set_bottommost_compression_type(DBCompressionType::Zstd);
     options.set_target_file_size_base(TABLE_FILE_BYTES);
@@ -124,6 +130,14 @@ pub(crate) fn family_options(family: Family, cache: &Cache) -> RocksOptions {
             table.set_block_size(16 * 1024);
             options.set_write_buffer_size(32 * MIB);
         }
+    }
+    if family.has_small_memtables {
+        options.set_write_buffer_size(SMALL_MEMTABLE_BYTES);
+        // Twice the defaults, because memtables and their files are small.
+        options.set_max_write_buffer_number(4);
+        options.set_level_zero_file_num_compaction_trigger(8);
+        options.set_level_zero_slowdown_writes_trigger(40);
+        options.set_level_zero_stop_writes_trigger(72);
     }
     options.set_block_based_table_factory(&table);
     options

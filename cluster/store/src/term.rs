@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
 use pyralog_primitives::action::Name;
-use pyralog_primitives::receipt::{Attribute, Event, Outcome, Receipt};
+use pyralog_primitives::receipt::{Attribute, Outcome, Receipt};
 
 const TERM_CONTEXT: &str = "pyralog 2026-11-21 store term v1";
 /// Length of a term hash. Too low: different terms collide by chance.
@@ -54,27 +54,29 @@ impl SearchTerm {
 /// sorted and without duplicates.
 pub(crate) fn terms_of(receipts: &[Receipt]) -> Vec<(SearchTerm, u32)> {
     let mut terms = Vec::with_capacity(receipts.len() * 4);
+    let mut last_name = None;
     for (receipt, position) in receipts.iter().zip(0..) {
         let Outcome::Applied { events } = &receipt.outcome else {
             continue;
         };
         for event in events.iter() {
-            push_terms(event, position, &mut terms);
+            // Consecutive events mostly have the same name.
+            last_name.take_if(|(name, _)| *name != &event.name);
+            let (_, term) = last_name
+                .get_or_insert_with(|| (&event.name, SearchTerm::from_event_name(&event.name)));
+            terms.push((*term, position));
+            for Attribute { name, value } in event.attributes.iter() {
+                terms.push((
+                    SearchTerm::from_attribute(&event.name, name, value),
+                    position,
+                ));
+            }
         }
     }
-    terms.sort_unstable();
+    // Integers compare without a call of `memcmp`.
+    terms.sort_unstable_by_key(|(term, position)| (u128::from_be_bytes(term.0), *position));
     terms.dedup();
     terms
-}
-
-fn push_terms(event: &Event, position: u32, terms: &mut Vec<(SearchTerm, u32)>) {
-    terms.push((SearchTerm::from_event_name(&event.name), position));
-    for Attribute { name, value } in event.attributes.iter() {
-        terms.push((
-            SearchTerm::from_attribute(&event.name, name, value),
-            position,
-        ));
-    }
 }
 
 #[cfg(test)]

@@ -216,7 +216,7 @@ impl ClientSession {
             SessionCommand::Declare { .. }
             | SessionCommand::Fetch { .. }
             | SessionCommand::Close(_) => self.control_cursor(statement, command, parameters),
-            SessionCommand::Discard(target) => self.discard(*target).await,
+            SessionCommand::Discard(target) => Box::pin(self.discard(*target)).await,
             SessionCommand::Copy(copy) => {
                 let format = copy_format(copy)?;
                 let snapshot = self.begin().snapshot()?;
@@ -231,11 +231,11 @@ impl ClientSession {
                 })
             }
             SessionCommand::CreateSharedDatabase(name, schema_changes) => {
-                self.create_shared_database(name, *schema_changes).await?;
+                Box::pin(self.create_shared_database(name, *schema_changes)).await?;
                 Ok(complete("CREATE DATABASE"))
             }
             SessionCommand::Do(block) => {
-                self.run_block(block).await?;
+                Box::pin(self.run_block(block)).await?;
                 Ok(complete("DO"))
             }
             SessionCommand::Listen(_)

@@ -1,4 +1,7 @@
 //! The [`ClientSession`]: executes the statements of one connection.
+//!
+//! A future is as large as its largest branch, and each call copies it. So branches that a query does
+//! not take are boxed.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -654,7 +657,7 @@ impl ClientSession {
             self.settings = transaction.settings.clone();
         }
         if committed.is_ok() && has_changes && self.settings.current.is_on(SIGN_TREE_HEAD) {
-            self.sign_tree_head().await;
+            Box::pin(self.sign_tree_head()).await;
         }
         // Its snapshot keeps erased rows on the disk.
         drop(transaction);
@@ -701,10 +704,10 @@ impl ClientSession {
     async fn commit_changes(&mut self) -> Result<bool, SqlError> {
         let has_changes = self.check_changes().await?;
         if has_changes && self.client.database.shared().is_some() {
-            return self.commit_shared().await.map(|()| false);
+            return Box::pin(self.commit_shared()).await.map(|()| false);
         }
         let command = if has_changes {
-            Some(self.build_command().await?)
+            Some(Box::pin(self.build_command()).await?)
         } else {
             None
         };
@@ -724,14 +727,14 @@ impl ClientSession {
         if writes.is_empty() && !writes.has_deferred_checks() {
             return Ok(false);
         }
-        self.run_with_locks(|session, snapshot| {
+        Box::pin(self.run_with_locks(|session, snapshot| {
             let catalog = session.catalog(snapshot);
             let limits = session.client.database.limits();
             session.run(&catalog, &snapshot.rows, |environment, writes| {
                 let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                 check_deferred(limits, environment, writes)
             })
-        })
+        }))
         .await?;
         Ok(!self.begin().writes.is_empty())
     }
@@ -921,7 +924,8 @@ impl ClientSession {
                 })
             }
             StatementKind::Write | StatementKind::Definition => {
-                let mut result = self.write(statement, Input::Parameters(parameters)).await?;
+                let mut result =
+                    Box::pin(self.write(statement, Input::Parameters(parameters))).await?;
                 let notices = result.notices.into_iter();
                 self.events
                     .extend(notices.map(|notice| SessionEvent::Notice(notice.into())));
@@ -1057,14 +1061,14 @@ impl ClientSession {
             })?;
         }
         if let StatementKind::Session(command) = statement.0.bound.statement.kind() {
-            return self.execute_command(statement, command, parameters).await;
+            return Box::pin(self.execute_command(statement, command, parameters)).await;
         }
         self.check_not_failed()?;
         let is_first = self.transaction.is_none();
         let is_definition = matches!(bound.statement.kind(), StatementKind::Definition);
         let is_write = is_definition || matches!(bound.statement.kind(), StatementKind::Write);
         if is_first && is_last && is_write && bound.catalog.is_shared {
-            return self.execute_and_commit(statement, parameters).await;
+            return Box::pin(self.execute_and_commit(statement, parameters)).await;
         }
         let definition = (is_first && is_definition).then(|| statement.clone());
         self.begin().only_definition = definition;
@@ -1088,7 +1092,7 @@ impl ClientSession {
             self.client.interrupt.check()?;
             self.catch_up().await?;
             let event_count = self.events.len();
-            self.execute_bound(definition, Vec::new()).await?;
+            Box::pin(self.execute_bound(definition, Vec::new())).await?;
             // The client has the notices already.
             self.events.truncate(event_count);
             committed = self.commit().await;

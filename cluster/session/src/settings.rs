@@ -333,8 +333,14 @@ impl Settings {
             .collect()
     }
 
+    /// Reports whether the session has enabled a setting whose default is `off`.
     pub(crate) fn is_on(&self, name: &str) -> bool {
-        self.get(name).as_deref() == Some("on")
+        self.changed(name) == Some("on")
+    }
+
+    /// Returns a setting if the session has set it. The name must be in lower case.
+    pub(crate) fn changed(&self, name: &str) -> Option<&str> {
+        self.values.get(name).map(String::as_str)
     }
 
     /// Returns a timeout; `None` if it is zero.

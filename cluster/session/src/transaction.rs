@@ -84,8 +84,8 @@ impl Transaction {
         temporary: Option<Arc<WriteSet>>,
     ) -> Self {
         database.monitor().on_transaction_start();
-        let isolation = settings.current.get("default_transaction_isolation");
-        let isolation = isolation.as_deref().and_then(IsolationLevel::from_name);
+        let isolation = settings.current.changed("default_transaction_isolation");
+        let isolation = isolation.and_then(IsolationLevel::from_name);
         Self {
             leader,
             number: database.next_number(),

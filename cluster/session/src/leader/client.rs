@@ -159,7 +159,7 @@ impl LeaderClient {
             _ = self.interrupt.requested() => {}
         }
         loop {
-            cancel().await;
+            Box::pin(cancel()).await;
             if let Ok(response) = timeout(CANCEL_INTERVAL, &mut response).await {
                 return response;
             }
@@ -326,7 +326,7 @@ impl LeaderClient {
     ) -> Result<(), SqlError> {
         let Some(gateway) = self.database.gateway() else {
             return match command {
-                Some(command) => self.database.apply(command).await,
+                Some(command) => Box::pin(self.database.apply(command)).await,
                 None => Ok(()),
             };
         };

@@ -118,7 +118,7 @@ impl LeaderService {
             Operation::UnlockAll => self.locks.unlock_all(owner),
             Operation::Commit(command) => {
                 let applied = match command {
-                    Some(command) => database.apply(*command).await,
+                    Some(command) => Box::pin(database.apply(*command)).await,
                     None => Ok(()),
                 };
                 self.locks.end_transaction(owner);
@@ -132,9 +132,13 @@ impl LeaderService {
                     .map(Output::Value);
             }
             Operation::GetSequence(id) => {
-                return self.sequences.get(id, database).await.map(Output::Sequence);
+                return Box::pin(self.sequences.get(id, database))
+                    .await
+                    .map(Output::Sequence);
             }
-            Operation::SetSequence(id, state) => self.sequences.set(id, state, database).await?,
+            Operation::SetSequence(id, state) => {
+                Box::pin(self.sequences.set(id, state, database)).await?
+            }
             Operation::ReserveObjectIds(least) => {
                 let next = &self.next_object;
                 next.fetch_max(least.get(), Ordering::Relaxed);

@@ -51,7 +51,7 @@ impl<S: Session> Connection<'_, S> {
         message: PgWireFrontendMessage,
     ) -> Result<(), Failure> {
         match message {
-            PgWireFrontendMessage::Parse(parse) => self.on_parse(parse).await?,
+            PgWireFrontendMessage::Parse(parse) => Box::pin(self.on_parse(parse)).await?,
             PgWireFrontendMessage::Bind(bind) => self.on_bind(bind)?,
             PgWireFrontendMessage::Describe(describe) => self.on_describe(&describe)?,
             PgWireFrontendMessage::Execute(execute) => self.on_execute(execute).await?,
@@ -262,18 +262,18 @@ impl<S: Session> Connection<'_, S> {
                 }
                 Execution::Complete(tag) => Some(tag),
                 Execution::Move { portal, row_count } => {
-                    Some(self.skip_rows(portal, row_count, deadline).await?)
+                    Some(Box::pin(self.skip_rows(portal, row_count, deadline)).await?)
                 }
                 Execution::CopyOut {
                     cursor,
                     columns,
                     format,
-                } => Some(self.copy_out(cursor, &columns, &format, deadline).await?),
+                } => Some(Box::pin(self.copy_out(cursor, &columns, &format, deadline)).await?),
                 Execution::CopyIn {
                     table,
                     columns,
                     format,
-                } => Some(self.copy_in(table, columns, format, deadline).await?),
+                } => Some(Box::pin(self.copy_in(table, columns, format, deadline)).await?),
             };
             if let Some(tag) = tag {
                 portal.state = PortalState::Complete;

@@ -38,9 +38,9 @@ const CLIENT_QUEUE_CAPACITY: usize = 1024;
 const CHAIN_QUEUE_CAPACITY: usize = 16;
 /// Priority of the verifier thread, from 0 (normal) to 19 (lowest). Too low: the chain slows
 /// down when clients submit more than it can take. Too high: transactions wait for long
-/// while other programs keep the machine busy.
+/// while compactions or other programs keep the machine busy.
 #[cfg(target_os = "linux")]
-const VERIFIER_NICENESS: i32 = 10;
+const VERIFIER_NICENESS: i32 = 5;
 
 /// Capacity of the event queue of gossip. Too low: dropped announcements follow a second
 /// later.

@@ -9,6 +9,8 @@
 
 use borsh::BorshSerialize;
 
+use crate::codec::encoded_length;
+
 /// Message to sign. Only constructors of this crate create one, so no caller signs bytes
 /// of unknown meaning.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,7 +75,9 @@ impl SignBytes {
 
     /// Returns the message with the canonical encoding of `fields`.
     pub(crate) fn from_fields(purpose: Purpose, fields: &impl BorshSerialize) -> Self {
-        let mut bytes = purpose.tag().to_vec();
+        let tag = purpose.tag();
+        let mut bytes = Vec::with_capacity(tag.len() + encoded_length(fields));
+        bytes.extend_from_slice(tag);
         fields
             .serialize(&mut bytes)
             .expect("memory accepts every byte, and lengths are within u32");

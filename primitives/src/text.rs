@@ -82,17 +82,24 @@ fn edit_distance(one: &str, other: &str) -> usize {
 
 /// Decodes lower-case hex.
 pub fn decode_hex(text: &str) -> Result<Vec<u8>, HexError> {
-    let foreign = text
-        .chars()
-        .enumerate()
-        .find(|(_, c)| !matches!(c, '0'..='9' | 'a'..='f'));
-    if let Some((index, found)) = foreign {
-        return Err(HexError::Character {
-            found,
-            position: index + 1,
-        });
+    // No branch depends on a digit, so the compiler vectorizes both loops.
+    let is_digit = |byte: u8| byte.is_ascii_digit() | (b'a'..=b'f').contains(&byte);
+    let is_valid = text
+        .bytes()
+        .fold(true, |is_valid, byte| is_valid & is_digit(byte));
+    let is_invalid = |(c, _): &(char, usize)| !u8::try_from(*c).is_ok_and(is_digit);
+    if !is_valid && let Some((found, position)) = text.chars().zip(1..).find(is_invalid) {
+        return Err(HexError::Character { found, position });
     }
-    hex::decode(text).map_err(|_| HexError::Odd { digits: text.len() })
+    let (pairs, []) = text.as_bytes().as_chunks() else {
+        return Err(HexError::Odd { digits: text.len() });
+    };
+    // Only letters have bit 6 set, and `a` is 0x61.
+    let nibble = |digit: u8| (digit & 0xf) + 9 * (digit >> 6);
+    Ok(pairs
+        .iter()
+        .map(|&[high, low]| nibble(high) << 4 | nibble(low))
+        .collect())
 }
 
 /// Decodes lower-case hex of exactly `N` bytes.
@@ -106,7 +113,10 @@ pub fn decode_hex_array<const N: usize>(text: &str) -> Result<[u8; N], HexError>
 
 /// Encodes bytes as lower-case hex.
 pub fn encode_hex(bytes: &[u8]) -> String {
-    hex::encode(bytes)
+    // `hex::encode` appends one `char` at a time.
+    let mut digits = vec![0; 2 * bytes.len()];
+    hex::encode_to_slice(bytes, &mut digits).expect("there are two digits for each byte");
+    String::from_utf8(digits).expect("hex digits are ASCII")
 }
 
 /// Declares a fixed-length byte array type, the same in memory and on the wire. The text
@@ -122,6 +132,7 @@ macro_rules! fixed_bytes {
         impl Ord for $name {
             /// Compares the bytes. Most compared values are hashes or derived from one,
             /// and differ in their first machine word.
+            #[inline]
             fn cmp(&self, other: &Self) -> std::cmp::Ordering {
                 let word = |bytes: &[u8; $bytes]| {
                     let first = bytes.first_chunk().expect("nothing here is shorter");
@@ -133,6 +144,7 @@ macro_rules! fixed_bytes {
         }
 
         impl PartialOrd for $name {
+            #[inline]
             fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
                 Some(self.cmp(other))
             }
@@ -241,6 +253,19 @@ mod tests {
             ("kitten", "sitting", 3),
         ] {
             assert_eq!(edit_distance(one, other), expected, "{one} {other}");
+        }
+    }
+
+    #[test]
+    fn decoder_matches_the_hex_crate_except_for_upper_case() {
+        for high in '\0'..='\u{170}' {
+            for low in '\0'..='\u{170}' {
+                let text = format!("{high}{low}");
+                let expected = hex::decode(&text)
+                    .ok()
+                    .filter(|bytes| encode_hex(bytes) == text);
+                assert_eq!(decode_hex(&text).ok(), expected, "{text:?}");
+            }
         }
     }
 

@@ -8,6 +8,10 @@ use pyralog_primitives::kernel::{RawHash, RawPair, concat_hashes, hash_pairs};
 
 use crate::entry::{EMPTY_HASH, Entry, split_by_bit};
 
+/// Maximum number of subtrees in a batch. Too low: the SIMD lanes are not filled. Too high: the
+/// buffers exceed the CPU cache.
+const SUBTREE_COUNT_MAX: usize = 96;
+
 /// Sorted entries of a subtree with its depth.
 pub(crate) struct Subtree<'p> {
     pub(crate) entries: &'p [Entry],
@@ -32,6 +36,13 @@ struct InnerNode {
 
 /// Returns the roots of subtrees, in their order.
 pub(crate) fn subtree_roots(subtrees: &[Subtree<'_>]) -> Vec<RawHash> {
+    subtrees
+        .chunks(SUBTREE_COUNT_MAX)
+        .flat_map(batch_roots)
+        .collect()
+}
+
+fn batch_roots(subtrees: &[Subtree<'_>]) -> Vec<RawHash> {
     let mut batch = SubtreeBatch::default();
     batch.hash_leaves(subtrees);
     let mut first_leaf = 1;
@@ -49,10 +60,17 @@ pub(crate) fn subtree_roots(subtrees: &[Subtree<'_>]) -> Vec<RawHash> {
 
 impl SubtreeBatch {
     fn hash_leaves(&mut self, subtrees: &[Subtree<'_>]) {
-        let entries = subtrees.iter().flat_map(|subtree| subtree.entries);
-        let pairs: Vec<RawPair> = entries
-            .map(|entry| concat_hashes(&entry.key, &entry.value))
-            .collect();
+        let count = subtrees.iter().map(|subtree| subtree.entries.len()).sum();
+        let mut pairs: Vec<RawPair> = Vec::with_capacity(count);
+        for Subtree { entries, .. } in subtrees {
+            pairs.extend(
+                entries
+                    .iter()
+                    .map(|entry| concat_hashes(&entry.key, &entry.value)),
+            );
+        }
+        // Random keys need about 1.44 inner nodes each.
+        self.nodes.reserve(3 * count);
         self.nodes.resize(1 + pairs.len(), EMPTY_HASH);
         hash_pairs(Domain::StateLeaf, &pairs, &mut self.nodes[1..]);
     }

@@ -98,7 +98,7 @@ impl Committer {
             rules,
             provable,
         };
-        self.feed.publish(head, batch.receipts);
+        self.feed.publish(head, header.clone(), batch.receipts);
         Ok(())
     }
 

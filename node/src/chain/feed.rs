@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use pyralog_chain::{ProvableState, Rules};
-use pyralog_primitives::block::Block;
+use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::ChainState;
 use pyralog_primitives::transaction::Transaction;
@@ -29,9 +29,9 @@ pub(crate) struct ChainHead {
     pub(crate) provable: Option<ProvableState>,
 }
 
-/// Receipts of a recent block.
+/// Header and receipts of a recent block.
 pub(crate) struct RecentBlock {
-    pub(crate) height: Height,
+    pub(crate) header: Header,
     pub(crate) receipts: Vec<Receipt>,
 }
 
@@ -77,9 +77,8 @@ impl Feed {
     }
 
     /// Publishes a durable block.
-    pub(crate) fn publish(&self, head: ChainHead, receipts: Vec<Receipt>) {
-        let height = head.height;
-        self.cache_receipts(Arc::new(RecentBlock { height, receipts }));
+    pub(crate) fn publish(&self, head: ChainHead, header: Header, receipts: Vec<Receipt>) {
+        self.cache_block(Arc::new(RecentBlock { header, receipts }));
         self.head.send_replace(Arc::new(head));
     }
 
@@ -114,7 +113,7 @@ impl Feed {
         best.unwrap_or_default().max(self.head().height)
     }
 
-    fn cache_receipts(&self, block: Arc<RecentBlock>) {
+    fn cache_block(&self, block: Arc<RecentBlock>) {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         recent.push_back(block);
         let count = |recent: &VecDeque<Arc<RecentBlock>>| -> usize {
@@ -135,12 +134,12 @@ impl Feed {
         self.head.subscribe()
     }
 
-    /// Returns the receipts of a block if it is cached.
+    /// Returns the header and receipts of a block if it is cached.
     pub(crate) fn recent_block(&self, height: Height) -> Option<Arc<RecentBlock>> {
         let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         recent
             .iter()
-            .find(|block| block.height == height)
+            .find(|block| block.header.height == height)
             .map(Arc::clone)
     }
 }

@@ -389,14 +389,17 @@ impl Subscriber {
                 let Some(height) = read.next() else { break };
                 self.wait_for_budget(height).await;
                 tokio::task::yield_now().await;
-                let block = self.context.store.block(height);
-                let block = block.map_err(read_error_end)?;
-                // The block was just pruned: the next turn reports the lag.
-                let Some(block) = block else { break };
-                let count = block.transactions.len();
+                let (header, count) = if let Some(recent) = self.context.feed.recent_block(height) {
+                    (recent.header.clone(), recent.receipts.len())
+                } else {
+                    let block = self.context.store.block(height).map_err(read_error_end)?;
+                    // The block was just pruned: the next turn reports the lag.
+                    let Some(block) = block else { break };
+                    (block.header, block.transactions.len())
+                };
                 self.send(&BlockItem::Block {
-                    id: block.header.id(),
-                    header: Box::new(block.header),
+                    id: header.id(),
+                    header: Box::new(header),
                     transactions: u32::try_from(count).unwrap_or(u32::MAX),
                 })
                 .await?;

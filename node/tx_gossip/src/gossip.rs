@@ -436,6 +436,9 @@ impl TxGossip {
 
     /// Sends the announcements that are due to peers that may lack the transactions.
     fn send_due_announcements(&mut self, now: Instant) {
+        // Most transactions are in a block before they are due; their timers need not fire.
+        let is_obsolete = |pending: &mut PendingAnnouncement| !self.outbox.is_pending(pending.id);
+        while self.announcements.pop_front_if(is_obsolete).is_some() {}
         let due = self
             .announcements
             .partition_point(|pending| pending.due <= now);

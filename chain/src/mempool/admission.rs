@@ -99,8 +99,8 @@ pub enum Submission {
     },
     /// The transaction is invalid, permanently or for now.
     Rejected(Rejection),
-    /// The queue of the source is full: the source may retry after some of its
-    /// transactions are processed.
+    /// The queue of the source is full, or another queued transaction has the same short id.
+    /// The source may retry later.
     Busy,
 }
 

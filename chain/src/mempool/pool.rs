@@ -102,8 +102,8 @@ pub struct Mempool {
     /// Boxed, because the map moves its values at each insertion and removal.
     pub(super) senders: BTreeMap<Address, Box<Queue>>,
     ids: Lookup<IdKey, (Address, Nonce)>,
-    /// Transactions as compact blocks list them. After a collision, some are missing here, and the
-    /// node fetches them from the proposer.
+    /// Transactions by short id. On a collision the last insert wins, and removing either transaction
+    /// removes the entry. The node then fetches the transaction of a block from a peer.
     short_ids: Lookup<ShortId, PoolTransaction>,
     /// Positions by the last height at which the transaction is valid.
     expiry: BTreeMap<(Height, Arrival), (Address, Nonce)>,

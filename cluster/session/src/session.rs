@@ -1,7 +1,7 @@
 //! The [`ClientSession`]: executes the statements of one connection.
 //!
-//! A future is as large as its largest branch, and each call copies it. So branches that a query does
-//! not take are boxed.
+//! A future is as large as its largest state, and moving it copies all of it. Calls outside the
+//! hot path of `SELECT` use `Box::pin` to keep it small.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};

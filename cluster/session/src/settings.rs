@@ -335,11 +335,11 @@ impl Settings {
 
     /// Reports whether the session has enabled a setting whose default is `off`.
     pub(crate) fn is_on(&self, name: &str) -> bool {
-        self.changed(name) == Some("on")
+        self.get_override(name) == Some("on")
     }
 
     /// Returns a setting if the session has set it. The name must be in lower case.
-    pub(crate) fn changed(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get_override(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str)
     }
 

@@ -84,7 +84,9 @@ impl Transaction {
         temporary: Option<Arc<WriteSet>>,
     ) -> Self {
         database.monitor().on_transaction_start();
-        let isolation = settings.current.changed("default_transaction_isolation");
+        let isolation = settings
+            .current
+            .get_override("default_transaction_isolation");
         let isolation = isolation.and_then(IsolationLevel::from_name);
         Self {
             leader,

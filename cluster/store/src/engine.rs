@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pyralog_lock::LockFile;
 use pyralog_primitives::codec::Canonical;
-use rocksdb::properties::CUR_SIZE_ACTIVE_MEM_TABLE;
+use rocksdb::properties::{CUR_SIZE_ACTIVE_MEM_TABLE, NUM_IMMUTABLE_MEM_TABLE};
 use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, DBPinnableSlice, DBRawIterator, Env, ErrorKind,
     FlushOptions, ReadOptions, ReadTier, WriteBatch, WriteOptions,
@@ -16,9 +16,9 @@ use crate::family::Family;
 use crate::options::{SharedOptions, database_options, family_options, read_only_options};
 use crate::rows::{CanonicalValue, RowError, RowKey, RowValue, Rows};
 
-/// Size of a write batch from which it is flushed at once. Too low: small files. Too high: reads are
-/// slow after an import.
-const BULK_BATCH_BYTES: usize = 16 * 1024 * 1024;
+/// Minimum size of a write batch that triggers a flush, and of each memtable that is flushed. Too low:
+/// small L0 files. Too high: slow reads after a bulk load.
+const BULK_WRITE_BYTES_MIN: usize = 16 * 1024 * 1024;
 
 /// Open database.
 pub(crate) struct Engine {
@@ -148,7 +148,7 @@ impl Engine {
             Durability::WithNextSync => {}
             Durability::OnFlush => options.disable_wal(true),
         }
-        let is_bulk = batch.bytes() >= BULK_BATCH_BYTES;
+        let is_bulk = batch.bytes() >= BULK_WRITE_BYTES_MIN;
         self.db.write_opt(batch.rows, &options)?;
         if is_bulk {
             self.flush_large_memtables();
@@ -162,10 +162,10 @@ impl Engine {
         let mut options = FlushOptions::default();
         options.set_wait(false);
         for family in self.families.iter().map(|family| self.family(*family)) {
-            let bytes = self
-                .db
-                .property_int_value_cf(family, CUR_SIZE_ACTIVE_MEM_TABLE);
-            if bytes.is_ok_and(|bytes| bytes >= Some(BULK_BATCH_BYTES as u64)) {
+            let property = |name| self.db.property_int_value_cf(family, name).ok().flatten();
+            let is_large = property(CUR_SIZE_ACTIVE_MEM_TABLE) >= Some(BULK_WRITE_BYTES_MIN as u64);
+            // The call would block until an earlier flush has finished.
+            if is_large && property(NUM_IMMUTABLE_MEM_TABLE) == Some(0) {
                 // The batch is written, so its caller must not fail. The next write reports an I/O error.
                 let _ = self.db.flush_cf_opt(family, &options);
             }
@@ -543,7 +543,7 @@ mod tests {
             [Family::new("rows", AccessPattern::PointReads), Family::META];
         let engine = Engine::in_memory(&FAMILIES, &SharedOptions::of(&Options::default())).unwrap();
         let families = FAMILIES.map(|family| engine.family(family));
-        for (bytes, expected) in [(1, [1, 1]), (BULK_BATCH_BYTES, [0, 2])] {
+        for (bytes, expected) in [(1, [1, 1]), (BULK_WRITE_BYTES_MIN, [0, 2])] {
             let mut batch = engine.batch();
             batch.rows.put_cf(families[0], "key", vec![0; bytes]);
             batch.rows.put_cf(families[1], "key", "value");

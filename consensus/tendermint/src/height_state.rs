@@ -378,12 +378,15 @@ impl HeightState {
         if matches!(message, Message::Proposal(_)) {
             self.sent_messages.push(message.clone());
         }
-        // The core logs its own message before it publishes it, which would cost a second fsync.
+        // Broadcast before the `Persist` of the same message, to avoid a second fsync.
         // The intent is durable already, and a replay signs the same message again.
-        let record = effects.iter().position(
+        let persist_index = effects.iter().position(
             |effect| matches!(effect, Effect::Persist(Record::Received(logged)) if *logged == message),
         );
-        effects.insert(record.unwrap_or(effects.len()), Effect::Broadcast(message));
+        effects.insert(
+            persist_index.unwrap_or(effects.len()),
+            Effect::Broadcast(message),
+        );
     }
 
     fn publish_for_liveness(&mut self, message: LivenessMsg<Context>, effects: &mut Vec<Effect>) {

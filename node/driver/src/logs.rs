@@ -278,8 +278,9 @@ impl<D: Disk> ConsensusLogs<D> {
             .is_some_and(|index| self.by_parity[index].bytes > EMPTY_BLOCK_THRESHOLD_BYTES)
     }
 
-    /// Records that the store has a height durably. A restart does not replay that height, so its last
-    /// entries need no sync.
+    /// Skips the pending sync of the previous height's log once its block is durable. A standby
+    /// whose store lacks the block finds its certificate in the current log, because the current height
+    /// has started before this call.
     pub(crate) fn on_durable(&mut self, height: Height) {
         if let Some(current) = self.current
             && self.by_parity[1 - current].wal.height() == Some(height)

@@ -92,7 +92,7 @@ impl From<SyncMessage> for NetworkMessage {
 /// A message on the blocks channel. Add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum BlockMessage {
-    /// A block that is being decided, sent with its proposal or as a response.
+    /// A compact block with full ids: the response to `GetBlock`, or the broadcast of a small block.
     Compact(Box<CompactBlock>),
     /// Requests a block.
     GetBlock {
@@ -115,7 +115,7 @@ pub enum BlockMessage {
     },
     /// A message about blocks that are not final, on a chain with forks.
     Forks(pyralog_forks::Message),
-    /// A compact block with short ids, sent with its proposal.
+    /// A compact block with short ids, broadcast before its proposal.
     ShortCompact(Box<CompactBlock<ShortId>>),
 }
 

@@ -18,8 +18,8 @@ use crate::signer::{SignError, Signer};
 /// validator can double-sign at few positions; evidence beyond that waits at other nodes.
 /// Too high: more evidence is verified again whenever a block is built.
 const EVIDENCE_COUNT_MAX: usize = 64;
-/// Number of transactions from which a block is broadcast with short ids. Too low: an idle network
-/// waits for a further lookup in the mempool. Too high: more traffic.
+/// Minimum number of transactions for a broadcast with short ids. Too low: small blocks pay for an
+/// extra mempool lookup. Too high: more traffic.
 const SHORT_ID_COUNT_MIN: usize = 4;
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {

@@ -8,10 +8,10 @@
 //! - the header does not commit to short ids, so each peer has its own reconstruction: a false
 //!   list cannot displace the true one;
 //! - a peer starts at most one reconstruction per height;
-//! - a mismatch is no protocol violation, because a collision in the local mempool causes one too.
+//! - a mismatch is not a protocol violation, because a collision in the local mempool causes one too.
 //!
-//! Unlike in BIP-152, short ids have no salt, so the mempool can index them. A collision costs a
-//! round trip.
+//! Unlike in BIP-152, short ids have no salt, so the mempool can index them. A collision costs up
+//! to two extra round trips.
 
 use std::collections::BTreeMap;
 
@@ -64,13 +64,14 @@ impl Reconstructions {
 }
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
-    /// Starts a reconstruction. If a limit prevents it, the proposal makes the node request the block.
+    /// Starts a reconstruction. At a limit, drops the message; the node requests the block once it is
+    /// proposed.
     pub(super) fn on_short_compact(&mut self, compact: Box<CompactBlock<ShortId>>, from: PeerId) {
         let (height, block) = (compact.header.height, compact.header.id());
         let started = &self.reconstructions.0;
         let has_capacity =
             started.len() < RECONSTRUCTION_COUNT_MAX && !started.contains_key(&(height, from));
-        if !(has_capacity && self.accepts_blocks_at(height) && self.lacks_ids(block)) {
+        if !(has_capacity && self.accepts_blocks_at(height) && self.is_body_missing(block)) {
             return;
         }
         self.record_holder(block, height, from);
@@ -100,10 +101,11 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let missing = ids.iter().zip(0..).filter(|(id, _)| id.is_none());
         let missing: Vec<_> = missing.map(|(_, index)| LeafIndex::new(index)).collect();
         reconstruction.ids = Some(ids);
-        if missing.is_empty() || missing.len() > REQUEST_TRANSACTION_COUNT_MAX {
+        let can_request = (1..=REQUEST_TRANSACTION_COUNT_MAX).contains(&missing.len());
+        if !(can_request && self.is_body_missing(block)) {
             return self.finish_reconstruction(from, block);
         }
-        let indexes = List::new(missing).expect("a block has no more indexes");
+        let indexes = List::new(missing).expect("at most one index per transaction");
         self.send(
             Recipients::Peer(from),
             BlockMessage::GetTransactions { block, indexes },
@@ -132,7 +134,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
 
     /// Reports whether the node expects to learn the ids of a block from the short ids of a peer.
     pub(super) fn is_reconstructing(&mut self, from: PeerId, block: BlockId) -> bool {
-        self.lacks_ids(block) && self.reconstructions.get_mut(from, block).is_some()
+        self.is_body_missing(block) && self.reconstructions.get_mut(from, block).is_some()
     }
 
     fn finish_reconstruction(&mut self, from: PeerId, block: BlockId) -> Result<(), Halt> {
@@ -149,14 +151,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         {
             self.add_compact(block, compact.with_ids(ids), from)?;
         }
-        // Without a fetch, no validator has proposed the block yet.
-        if self.lacks_ids(block) && self.candidates.fetch_mut(&block).is_some() {
+        // Fall back to full ids. A fetch exists only once the block is proposed.
+        if self.is_body_missing(block) && self.candidates.fetch_mut(&block).is_some() {
             self.send(Recipients::Peer(from), BlockMessage::GetBlock { block });
         }
         Ok(())
     }
 
-    fn lacks_ids(&self, block: BlockId) -> bool {
+    fn is_body_missing(&self, block: BlockId) -> bool {
         let candidate = self.candidates.get(&block);
         candidate.is_none_or(|candidate| matches!(candidate.body_state, BodyState::Missing))
     }

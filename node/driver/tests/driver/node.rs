@@ -233,9 +233,14 @@ impl<E: Engine> Node<E> {
 
     /// Checks that each signed statement is durable before it is sent.
     fn check(&mut self, message: &NetworkMessage) {
-        if let NetworkMessage::Block(BlockMessage::Compact(compact)) = message {
-            let id = compact.header.id();
-            let logged = durable_entries(&self.disks, compact.header.height);
+        let header = match message {
+            NetworkMessage::Block(BlockMessage::Compact(compact)) => Some(&compact.header),
+            NetworkMessage::Block(BlockMessage::ShortCompact(compact)) => Some(&compact.header),
+            _ => None,
+        };
+        if let Some(header) = header {
+            let id = header.id();
+            let logged = durable_entries(&self.disks, header.height);
             let is_logged = logged.contains(&Entry::Block(id));
             self.activity.broadcast.push((id, is_logged));
         }

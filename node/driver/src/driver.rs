@@ -335,7 +335,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             Event::Verified(response) => self.on_verified(response)?,
             Event::Served { to, bytes } => self.on_served(to, bytes),
             Event::ShortIdsResolved { from, block, ids } => {
-                self.on_short_ids_resolved(from, block, ids)?
+                self.on_short_ids_resolved(from, block, ids)?;
             }
             Event::MempoolSearched {
                 block,

@@ -169,10 +169,10 @@ impl Observations {
                 }
             }
             NetworkMessage::Block(BlockMessage::Compact(block)) => {
-                self.on_certificate(block.parent_certificate)
+                self.on_certificate(block.parent_certificate);
             }
             NetworkMessage::Block(BlockMessage::ShortCompact(block)) => {
-                self.on_certificate(block.parent_certificate)
+                self.on_certificate(block.parent_certificate);
             }
             NetworkMessage::Sync(SyncMessage::Status { height }) => {
                 self.nodes[node].height = Some(height);

@@ -137,7 +137,7 @@ impl LeaderService {
                     .map(Output::Sequence);
             }
             Operation::SetSequence(id, state) => {
-                Box::pin(self.sequences.set(id, state, database)).await?
+                Box::pin(self.sequences.set(id, state, database)).await?;
             }
             Operation::ReserveObjectIds(least) => {
                 let next = &self.next_object;

@@ -9,6 +9,7 @@ use pyralog_primitives::Round;
 use pyralog_primitives::vote::VoteKind;
 
 use crate::block_builder::BlockBuilder;
+use crate::blocks::{build_block, compact, propose};
 use crate::durable::{Entry, durable_entries};
 use crate::network::{ALL_MESSAGES, Network};
 use crate::node::{Node, SentMessage};
@@ -143,15 +144,14 @@ fn tendermint_sends_its_vote_without_a_second_sync() {
         tendermint(Some(own))
     });
     subject.connect_peers();
-    // Without a proposal, the validator prevotes for nil.
-    while subject.statements().is_empty() {
-        subject.advance_time(1);
-    }
-    assert_eq!(subject.statements(), [prevote()]);
-    let entries = durable_entries(&subject.node.disks, height(1));
+    let block = build_block(&mut subject, 0);
+    subject.receive(subject.primary, compact(&block));
+    propose(&mut subject, block.id());
+    assert_eq!(subject.voted_blocks(VoteKind::Prevote), [block.id()]);
+    let intent = Entry::Record(Record::Intent(subject.statements()[0]));
     assert_eq!(
-        entries.last(),
-        Some(&Entry::Record(Record::Intent(prevote())))
+        durable_entries(&subject.node.disks, height(1)).last(),
+        Some(&intent)
     );
 }
 

@@ -224,7 +224,15 @@ pub(crate) fn dump(pool: &Mempool) -> String {
     let all = format!("{pool:?}");
     let (before, rest) = all.split_once("past: Past {").unwrap();
     let (_, after) = rest.split_once("next_arrival:").unwrap();
-    format!("{before}{after}")
+    // Removing and restoring an entry may change the order of a hash table.
+    let (start, rest) = before.split_once("short_ids: Lookup({").unwrap();
+    let (table, middle) = rest.split_once("}), expiry:").unwrap();
+    let mut entries: Vec<_> = table
+        .split("ShortId(")
+        .map(|entry| entry.trim_end_matches(", "))
+        .collect();
+    entries.sort_unstable();
+    format!("{start}{}{middle}{after}", entries.concat())
 }
 
 /// Submits a transaction that must be admitted.

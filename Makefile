@@ -88,7 +88,7 @@ test: bootstrap lint ## run lints and all tests, as in CI
 	$(call say,Building all tests (the first time takes longest))
 	@$(CARGO) test --locked --workspace --no-run
 	$(call say,Running all tests)
-	@$(CARGO) test --locked --workspace
+	@scripts/test.sh
 	@scripts/sqllogictest.sh "$(SUITES)" datafusion
 	@PYRALOG_SQLLOGICTEST="$(SUITES)" $(CARGO) test --locked --workspace --test writes -- --ignored datafusion_suite
 	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" unit network

@@ -16,15 +16,15 @@
 //! - a result does not depend on the other items in the batch, except that items after an
 //!   invalid signature of the same source are [`SignatureStatus::Unverified`].
 
-use std::convert::Infallible;
+mod equation;
+mod key_cache;
+
 use std::ops::Range;
 
-use ed25519_zebra::batch;
-use rand_core::{TryCryptoRng, TryRng};
+use crate::keys::BadSignature;
 
-use crate::hash::{Domain, Hash};
-use crate::keys::{BadSignature, PublicKey, Signature};
-use crate::sign_bytes::SignBytes;
+pub use equation::BatchItem;
+pub use key_cache::KeyCache;
 
 /// Maximum number of signatures verified in one equation. More: less than one percent is
 /// gained per signature, while an invalid one fails a larger batch.
@@ -41,38 +41,6 @@ const FAILED_PIECE_COUNT_MAX: usize = PIECE_COUNT / 2;
 /// Maximum group size that is verified one by one, which is cheaper than a batch that may
 /// fail.
 const SINGLES_COUNT_MAX: usize = 2;
-
-/// Signature to verify. The message is hashed immediately and not stored.
-#[derive(Clone, Debug)]
-pub struct BatchItem {
-    signer: PublicKey,
-    item: batch::Item,
-    /// Commits to key, signature and message.
-    digest: Hash,
-}
-
-impl BatchItem {
-    /// Creates an item that checks whether `signature` is the signature of `signer` over
-    /// `message`.
-    pub fn new(signer: PublicKey, signature: Signature, message: &SignBytes) -> Self {
-        let key = ed25519_zebra::VerificationKeyBytes::from(*signer.as_bytes());
-        let item = batch::Item::from((key, signature.to_zebra(), message.as_bytes()));
-        let mut hasher = Domain::SignatureBatch.hasher();
-        hasher
-            .update(signer.as_bytes())
-            .update(signature.as_bytes())
-            .update(message.as_bytes());
-        Self {
-            signer,
-            item,
-            digest: hasher.finish(),
-        }
-    }
-
-    fn is_valid(&self) -> bool {
-        self.item.clone().verify_single().is_ok()
-    }
-}
 
 /// Verification result of one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +71,15 @@ pub fn verify_batch(items: &[BatchItem]) -> Result<(), BadSignature> {
 /// Verifies the items of several sources. Returns a status for each item, in input order.
 /// Verification of a source stops at its first invalid signature.
 pub fn verify_sources(sources: &[&[BatchItem]]) -> Vec<Vec<SignatureStatus>> {
-    let mut pool = SourceItems::new(sources);
+    verify_sources_cached(sources, &mut KeyCache::default())
+}
+
+/// Verifies like [`verify_sources`], and caches decompressed public keys in `keys`.
+pub fn verify_sources_cached(
+    sources: &[&[BatchItem]],
+    keys: &mut KeyCache,
+) -> Vec<Vec<SignatureStatus>> {
+    let mut pool = SourceItems::new(sources, keys);
     for group in pool.groups() {
         pool.verify_group(group, Suspicion::None);
     }
@@ -130,10 +106,11 @@ struct SourceItems<'a> {
     statuses: Vec<SignatureStatus>,
     /// For each item, the index of the first item of its source.
     source_start: Vec<usize>,
+    keys: &'a mut KeyCache,
 }
 
 impl<'a> SourceItems<'a> {
-    fn new(sources: &[&'a [BatchItem]]) -> Self {
+    fn new(sources: &[&'a [BatchItem]], keys: &'a mut KeyCache) -> Self {
         let items: Vec<&BatchItem> = sources.iter().flat_map(|source| source.iter()).collect();
         let mut source_start = Vec::with_capacity(items.len());
         for source in sources {
@@ -145,6 +122,7 @@ impl<'a> SourceItems<'a> {
             items,
             statuses: verdicts,
             source_start,
+            keys,
         }
     }
 
@@ -200,7 +178,9 @@ impl<'a> SourceItems<'a> {
         if group.len() <= SINGLES_COUNT_MAX {
             return self.verify_individually(group);
         }
-        if suspicion == Suspicion::None && self.equation_holds(&group) {
+        if suspicion == Suspicion::None
+            && equation::is_batch_valid(&self.items[group.clone()], self.keys)
+        {
             self.statuses[group].fill(SignatureStatus::Valid);
             return true;
         }
@@ -229,7 +209,7 @@ impl<'a> SourceItems<'a> {
             if self.source_has_invalid_item(index) {
                 continue;
             }
-            let good = self.items[index].is_valid();
+            let good = self.items[index].is_valid(self.keys);
             self.statuses[index] = if good {
                 SignatureStatus::Valid
             } else {
@@ -250,53 +230,7 @@ impl<'a> SourceItems<'a> {
         let source = self.source_start[group.start];
         self.source_start[group.clone()].partition_point(|start| *start == source) + group.start
     }
-
-    fn equation_holds(&self, group: &Range<usize>) -> bool {
-        let items = &self.items[group.clone()];
-        let mut verifier = batch::Verifier::new();
-        for item in items {
-            verifier.queue(item.item.clone());
-        }
-        verifier.verify(Coefficients::of(items)).is_ok()
-    }
 }
-
-/// Random coefficients of a batch: the output stream of a hash over the whole batch. They
-/// are known only once the batch is fixed.
-struct Coefficients(blake3::OutputReader);
-
-impl Coefficients {
-    fn of(items: &[&BatchItem]) -> Self {
-        let mut hasher = Domain::SignatureBatch.hasher();
-        for item in items {
-            hasher.update(item.digest.as_bytes());
-        }
-        Self(hasher.finish_stream())
-    }
-}
-
-impl TryRng for Coefficients {
-    type Error = Infallible;
-
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        let mut bytes = [0; 4];
-        self.try_fill_bytes(&mut bytes)?;
-        Ok(u32::from_le_bytes(bytes))
-    }
-
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        let mut bytes = [0; 8];
-        self.try_fill_bytes(&mut bytes)?;
-        Ok(u64::from_le_bytes(bytes))
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
-        self.0.fill(bytes);
-        Ok(())
-    }
-}
-
-impl TryCryptoRng for Coefficients {}
 
 #[cfg(test)]
 #[allow(clippy::cast_possible_truncation, reason = "what tests count is small")]

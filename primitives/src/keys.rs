@@ -51,7 +51,7 @@ impl PublicKey {
     /// Verifies `signature` over `message` under ZIP-215.
     pub fn verify(&self, message: &SignBytes, signature: &Signature) -> Result<(), BadSignature> {
         VerificationKey::try_from(self.0)
-            .and_then(|key| key.verify(&signature.to_zebra(), message.as_bytes()))
+            .and_then(|key| key.verify(&signature.0.into(), message.as_bytes()))
             .map_err(|_| BadSignature { signer: *self })
     }
 }
@@ -96,12 +96,6 @@ fixed_bytes!(
     Signature(64)
 );
 text_as_hex!(Signature);
-
-impl Signature {
-    pub(crate) fn to_zebra(self) -> ed25519_zebra::Signature {
-        ed25519_zebra::Signature::from_bytes(&self.0)
-    }
-}
 
 /// Secret signing key. Wiped from memory when dropped; never printed.
 #[derive(Clone)]

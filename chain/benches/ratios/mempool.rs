@@ -14,7 +14,7 @@ use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
 use pyralog_measure::{Comparison, compare, report_cost};
 use pyralog_primitives::action::Action;
-use pyralog_primitives::batch::BATCH_COUNT_MAX;
+use pyralog_primitives::batch::{BATCH_COUNT_MAX, KeyCache};
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
@@ -231,7 +231,12 @@ fn admit(transactions: &[Transaction], accounts: &FundedAccounts) -> usize {
     for piece in transactions.chunks(BATCH_COUNT_MAX) {
         submit_all(&mut admission, &pool, piece);
         while let Some(batch) = next_batch(&mut admission, &pool) {
-            admitted += complete_batch(&mut admission, batch.verify(), &mut pool, accounts);
+            admitted += complete_batch(
+                &mut admission,
+                batch.verify(&mut KeyCache::default()),
+                &mut pool,
+                accounts,
+            );
         }
     }
     admitted
@@ -303,7 +308,7 @@ fn admit_on_two_threads(transactions: &[Transaction], accounts: &FundedAccounts)
                 let done = done.clone();
                 scope.spawn(move || {
                     for batch in take {
-                        done.send(batch.verify())
+                        done.send(batch.verify(&mut KeyCache::default()))
                             .expect("the main thread waits for all");
                     }
                 });

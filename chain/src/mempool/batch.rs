@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use pyralog_primitives::batch::{BatchItem, SignatureStatus, verify_sources};
+use pyralog_primitives::batch::{BatchItem, KeyCache, SignatureStatus, verify_sources_cached};
 use pyralog_primitives::transaction::TransactionBody;
 
 use super::admission::Source;
@@ -94,8 +94,8 @@ impl Batch {
 
     /// Verifies all signatures and proofs. Stops at the first forgery of a source, to limit
     /// the cost for others. Sources that recently sent forgeries are verified in separate
-    /// batches.
-    pub fn verify(self) -> VerifiedBatch {
+    /// batches. `keys` caches decompressed public keys across batches.
+    pub fn verify(self, keys: &mut KeyCache) -> VerifiedBatch {
         let items: Vec<Vec<BatchItem>> = self
             .groups
             .iter()
@@ -104,10 +104,12 @@ impl Batch {
         let groups = || self.groups.iter().zip(&items);
         let trusted = groups().filter(|(group, _)| !group.is_suspect);
         let together: Vec<&[BatchItem]> = trusted.map(|(_, items)| items.as_slice()).collect();
-        let mut together = verify_sources(&together).into_iter();
+        let mut together = verify_sources_cached(&together, keys).into_iter();
         let verdicts: Vec<Vec<SignatureStatus>> = groups()
             .map(|(group, items)| {
-                let alone = group.is_suspect.then(|| verify_sources(&[items]).remove(0));
+                let alone = group
+                    .is_suspect
+                    .then(|| verify_sources_cached(&[items], keys).remove(0));
                 alone.or_else(|| together.next()).unwrap_or_default()
             })
             .collect();

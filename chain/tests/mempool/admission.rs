@@ -6,6 +6,7 @@ use pyralog_chain::mempool::{
     PEER_BYTES_MAX, PEER_WEIGHT, PoolTransaction, SOURCE_BYTES_MAX, SOURCE_COUNT_MAX, Source,
     Status, Submission,
 };
+use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::transaction::{Transaction, TransactionError};
 use pyralog_primitives::{PublicKey, SecretKey, Signature, TimestampMs, WeakKey};
 
@@ -66,7 +67,7 @@ impl Node {
     }
 
     pub(crate) fn complete(&mut self, batch: Batch) -> Vec<AdmissionOutcome> {
-        let verified = batch.verify();
+        let verified = batch.verify(&mut KeyCache::default());
         let (pool, ledger) = (&mut self.pool, &self.ledger);
         self.admission
             .complete(NOW, verified, pool, ledger)
@@ -267,7 +268,10 @@ fn account_read_error_changes_nothing() {
     let mut node = Node::new(2);
     node.submit(1, signed(0, 0));
     node.submit(1, forged(1, 0));
-    let verified = node.admission.take_batch(8, &node.pool).verify();
+    let verified = node
+        .admission
+        .take_batch(8, &node.pool)
+        .verify(&mut KeyCache::default());
     let before = format!("{:?} {:?}", node.admission, node.pool);
     node.ledger.fail_reads.set(true);
     let failed = node

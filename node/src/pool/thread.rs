@@ -13,6 +13,7 @@ use pyralog_chain::mempool::{
 use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
 use pyralog_genesis::Parameters;
+use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::WriteSet;
@@ -165,8 +166,9 @@ fn lower_priority() {}
 
 /// Verifies batches one after the other, on a separate thread.
 fn verify(mut batches: mpsc::Receiver<Batch>, verified: &mpsc::Sender<VerifiedBatch>) {
+    let mut keys = KeyCache::default();
     while let Some(batch) = batches.blocking_recv() {
-        if verified.blocking_send(batch.verify()).is_err() {
+        if verified.blocking_send(batch.verify(&mut keys)).is_err() {
             return;
         }
     }

@@ -8,7 +8,8 @@ use rand_core::{Rng, SeedableRng};
 use sha2::{Digest, Sha512};
 
 use super::*;
-use crate::keys::SecretKey;
+use crate::keys::{PublicKey, SecretKey, Signature};
+use crate::sign_bytes::SignBytes;
 
 /// Signature under test, with its signer and message.
 struct Case {
@@ -190,6 +191,7 @@ fn signature(commitment: &[u8; 32], response: &[u8; 32]) -> Signature {
 fn compare(seed: u64, cases_min: usize) -> (usize, usize) {
     let mut cases = Cases(ChaCha8Rng::seed_from_u64(seed));
     let (mut good, mut bad) = (0, 0);
+    let mut keys = KeyCache::default();
     while good + bad < cases_min {
         let count = 1 + cases.random_below(40);
         // Some batches have no tampering and must pass as a whole.
@@ -206,7 +208,13 @@ fn compare(seed: u64, cases_min: usize) -> (usize, usize) {
         let alone: Vec<bool> = batch.iter().map(Case::is_valid_alone).collect();
         let items: Vec<BatchItem> = batch.iter().map(Case::item).collect();
         let each_its_source: Vec<&[BatchItem]> = items.chunks(1).collect();
-        let together = verify_sources(&each_its_source).concat();
+        // Check the equation directly: the fallback to single verification would mask a false rejection.
+        assert_eq!(
+            equation::is_batch_valid(&Vec::from_iter(&items), &mut keys),
+            alone.iter().all(|good| *good),
+            "seed {seed}"
+        );
+        let together = verify_sources_cached(&each_its_source, &mut keys).concat();
         let together: Vec<bool> = together
             .iter()
             .map(|v| *v == SignatureStatus::Valid)
@@ -350,7 +358,7 @@ fn statuses_are_exact_for_any_split_into_sources() {
 fn expected(source: &[BatchItem]) -> Vec<SignatureStatus> {
     let mut forged_before = false;
     let mut verdict = |item: &BatchItem| {
-        let verdict = match (forged_before, item.is_valid()) {
+        let verdict = match (forged_before, item.is_valid(&mut KeyCache::default())) {
             (true, _) => SignatureStatus::Unverified,
             (false, true) => SignatureStatus::Valid,
             (false, false) => SignatureStatus::Invalid,
@@ -393,29 +401,31 @@ fn invalid_signatures_that_cancel_out_are_found() {
     );
 }
 
-/// Returns the first coefficients of a batch of one item.
-fn coefficients(signer: PublicKey, signature: Signature, message: &SignBytes) -> [u8; 64] {
-    let mut bytes = [0; 64];
-    let item = BatchItem::new(signer, signature, message);
-    let Ok(()) = Coefficients::of(&[&item]).try_fill_bytes(&mut bytes);
-    bytes
+/// Returns the coefficient of a batch of one item.
+fn coefficient(signer: PublicKey, signature: Signature, message: &SignBytes) -> Scalar {
+    equation::coefficients(&[&BatchItem::new(signer, signature, message)])[0]
 }
 
 #[test]
 fn coefficients_depend_on_every_part_of_every_item() {
     let case = Cases(ChaCha8Rng::seed_from_u64(9)).honest();
-    let first = coefficients(case.signer, case.signature, &case.message);
+    let first = coefficient(case.signer, case.signature, &case.message);
     let other = SignBytes::from_test_vector(b"other");
     assert_ne!(
         first,
-        coefficients(PublicKey::new([1; 32]), case.signature, &case.message)
+        coefficient(PublicKey::new([1; 32]), case.signature, &case.message)
     );
     assert_ne!(
         first,
-        coefficients(case.signer, Signature::new([1; 64]), &case.message)
+        coefficient(case.signer, Signature::new([1; 64]), &case.message)
     );
-    assert_ne!(first, coefficients(case.signer, case.signature, &other));
-    let (item, mut both) = (case.item(), [0; 64]);
-    let Ok(()) = Coefficients::of(&[&item, &item]).try_fill_bytes(&mut both);
-    assert_ne!(first, both);
+    assert_ne!(first, coefficient(case.signer, case.signature, &other));
+    let tampered = with_response_moved(&case, Scalar::ONE);
+    assert_ne!(
+        first,
+        coefficient(case.signer, tampered.signature, &case.message)
+    );
+    let item = case.item();
+    let both = equation::coefficients(&[&item, &item]);
+    assert!(first != both[0] && both[0] != both[1]);
 }

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use serde::Deserialize;
 
 use super::*;
+use crate::batch::{BatchItem, verify_batch};
 
 #[derive(Deserialize)]
 struct Rfc8032 {
@@ -57,6 +58,17 @@ fn flip(signature: Signature, bit: usize) -> Signature {
     Signature::new(bytes)
 }
 
+/// Verifies a signature alone and in batches, and asserts that the results agree.
+fn verify(key: PublicKey, message: &SignBytes, signature: Signature) -> Result<(), BadSignature> {
+    let result = key.verify(message, &signature);
+    let item = BatchItem::new(key, signature, message);
+    // Small batches use the equation for one signature.
+    for count in [1, 3] {
+        assert_eq!(verify_batch(&vec![item.clone(); count]), result, "{count}");
+    }
+    result
+}
+
 #[test]
 fn signing_matches_rfc_8032_vectors() {
     let vectors = rfc8032();
@@ -75,7 +87,7 @@ fn rfc_8032_signature_with_flipped_bit_is_rejected() {
     for vector in rfc8032() {
         let message = message(&vector.message);
         assert_eq!(
-            vector.public_key.verify(&message, &vector.signature),
+            verify(vector.public_key, &message, vector.signature),
             Ok(())
         );
         for bit in 0..Signature::BYTES * 8 {
@@ -84,7 +96,7 @@ fn rfc_8032_signature_with_flipped_bit_is_rejected() {
                 signer: vector.public_key,
             };
             assert_eq!(
-                vector.public_key.verify(&message, &forged),
+                verify(vector.public_key, &message, forged),
                 Err(refused),
                 "bit {bit}"
             );
@@ -97,9 +109,7 @@ fn edge_cases_follow_zip215() {
     let cases = edge_cases();
     assert_eq!(cases.len(), 12 + 196);
     for (index, case) in cases.iter().enumerate() {
-        let verdict = case
-            .public_key
-            .verify(&message(&case.message), &case.signature);
+        let verdict = verify(case.public_key, &message(&case.message), case.signature);
         assert_eq!(verdict.is_ok(), case.zip215, "case {index}");
     }
 }
@@ -109,9 +119,7 @@ fn edge_case_with_flipped_bit_of_s_is_rejected() {
     for (index, case) in edge_cases().iter().enumerate() {
         let forged = flip(case.signature, 32 * 8 + index % 250);
         assert!(
-            case.public_key
-                .verify(&message(&case.message), &forged)
-                .is_err(),
+            verify(case.public_key, &message(&case.message), forged).is_err(),
             "{index}"
         );
     }

@@ -9,6 +9,7 @@ use pyralog_chain::mempool::{
 };
 use pyralog_chain::shielded::{InvalidShielded, ShieldedPool};
 use pyralog_primitives::action::Action;
+use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::zk::FieldElement;
@@ -66,7 +67,10 @@ impl Node {
 
     /// Verifies one batch. Returns the outcomes in the order of the sources.
     fn verify_batch(&mut self) -> Vec<&'static str> {
-        let verified = self.queue.take_batch(1024, &self.pool).verify();
+        let verified = self
+            .queue
+            .take_batch(1024, &self.pool)
+            .verify(&mut KeyCache::default());
         let outcomes = self
             .queue
             .complete(NOW, verified, &mut self.pool, &self.chain)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Compiles RocksDB into FOLDER/librocksdb.a, unless it is there. So the name of
-# FOLDER must contain the version.
+# FOLDER must change with the version, and with the contents of scripts/rocksdb*.
 #
 # Cargo would compile each of its 300 files alone, and again whenever features or
 # flags change. Here they are compiled in a few large units, once for each version:
 # a third of the time.
 #
 # The sources are those that cargo fetched, and the flags those of the build script
-# of librocksdb-sys on Linux.
+# of librocksdb-sys on Linux. rocksdb_crc32c.cc wraps one of the sources.
 set -euo pipefail
 
 folder=${1:?usage: rocksdb.sh FOLDER}
@@ -28,9 +28,9 @@ echo "== Compiling RocksDB (once, about ten minutes of one core)"
 build=$(mktemp -d)
 trap 'rm -rf "$build"' EXIT
 
-grep -v build_version.cc "$rocksdb/rocksdb_lib_sources.txt" | sed 's/.*/#include "&"/' >"$build/files"
+grep -vE 'build_version.cc|util/crc32c.cc' "$rocksdb/rocksdb_lib_sources.txt" | sed 's/.*/#include "&"/' >"$build/files"
 split --number="l/$unit_count" --numeric-suffixes --additional-suffix=.cc "$build/files" "$build/unit"
-cp "$rocksdb/build_version.cc" "$build/"
+cp "$rocksdb/build_version.cc" "$(dirname "$0")/rocksdb_crc32c.cc" "$build/"
 
 flags=(
   -O2 -std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint

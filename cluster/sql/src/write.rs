@@ -27,6 +27,7 @@ mod rewrite;
 mod row;
 mod rules;
 mod run;
+mod scan;
 mod schema;
 mod truncate;
 mod write_set;

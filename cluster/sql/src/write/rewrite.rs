@@ -43,7 +43,7 @@ impl Writer<'_> {
         self.add_rules(new);
         self.fills_new_indexes = true;
         let has_dropped = new.table.columns.iter().any(|column| column.is_dropped);
-        for row in self.all_rows(old)? {
+        self.for_each_row(old, |writer, row| {
             let mut values = Cow::Borrowed(&row.values);
             if has_dropped {
                 for (value, column) in values.to_mut().iter_mut().zip(&new.table.columns) {
@@ -52,9 +52,10 @@ impl Writer<'_> {
                     }
                 }
             }
-            self.replace_entries((old, &row.values), (new, &values), &row.key)
-                .map_err(to_index_error)?;
-        }
+            writer
+                .replace_entries((old, &row.values), (new, &values), &row.key)
+                .map_err(to_index_error)
+        })?;
         self.fills_new_indexes = false;
         self.run_checks().map_err(to_index_error)
     }
@@ -102,11 +103,11 @@ impl Writer<'_> {
     /// Checks all rows against the rules of the table.
     pub(crate) fn validate(&mut self, rules: &Arc<TableRules>) -> Result<(), SqlError> {
         self.lock_table(rules, LockStrength::Update);
-        for mut row in self.all_rows(rules)? {
-            self.complete_row(rules, &mut row.values)
-                .map_err(|error| to_table_error(error, rules))?;
-        }
-        Ok(())
+        self.for_each_row(rules, |writer, mut row| {
+            writer
+                .complete_row(rules, &mut row.values)
+                .map_err(|error| to_table_error(error, rules))
+        })
     }
 
     /// Checks a foreign key for all rows.

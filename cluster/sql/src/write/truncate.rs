@@ -1,57 +1,18 @@
 //! `TRUNCATE`
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::bind::find_target;
-use super::row::decode_row;
 use super::rules::TableRules;
 use super::write_set::WriteSet;
-use super::writer::{FoundRow, Writer};
+use super::writer::Writer;
 use crate::SqlState;
-use crate::catalog::{Privileges, Relation, row_prefix};
-use crate::key::prefix_end;
-use crate::query::{Direction, KeyRange, Limits, Run, Storage};
+use crate::catalog::{Privileges, Relation};
+use crate::query::{Limits, Run};
 use crate::session::Environment;
 use crate::sql_error::SqlError;
 use crate::statement::StatementResult;
 use crate::syntax::{LockStrength, Truncate};
-
-impl Writer<'_> {
-    /// Returns all rows of a table as the transaction sees them.
-    pub(crate) fn all_rows(&self, rules: &TableRules) -> Result<Vec<FoundRow>, SqlError> {
-        let start = row_prefix(&rules.table).into_bytes();
-        let range = KeyRange {
-            end: prefix_end(&start).unwrap_or_default(),
-            start,
-            direction: Direction::Forward,
-        };
-        let mut memory = self.run.reserve()?;
-        let (mut rows, mut result) = (Vec::new(), Ok(()));
-        self.storage().scan_rows(&range, &mut |key, stored| {
-            let row = decode_row(&rules.table, stored).and_then(|values| {
-                self.run.charge_row(self.environment)?;
-                memory.add_row(&values)?;
-                Ok(FoundRow {
-                    key: key.into(),
-                    version: stored.version,
-                    values,
-                })
-            });
-            match row {
-                Ok(row) => {
-                    rows.push(row);
-                    ControlFlow::Continue(())
-                }
-                Err(error) => {
-                    result = Err(error);
-                    ControlFlow::Break(())
-                }
-            }
-        })?;
-        result.map(|()| rows)
-    }
-}
 
 /// Deletes all rows of tables.
 pub(crate) fn truncate(
@@ -106,11 +67,12 @@ pub(crate) fn truncate(
     }
     for rules in &tables {
         state.lock_table(rules, LockStrength::Update);
-        for row in state.all_rows(rules)? {
+        state.for_each_row(rules, |state, row| {
             state.delete(rules, &row)?;
-        }
-        // All rows that refer to these are deleted too.
-        state.checks.clear();
+            // All rows that refer to this one are deleted too.
+            state.checks.clear();
+            Ok(())
+        })?;
         if truncate.restarts_identity {
             for relation in environment.catalog.relations() {
                 if let Relation::Sequence(sequence) = relation

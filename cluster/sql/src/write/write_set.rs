@@ -587,7 +587,12 @@ impl WriteSet {
     ///
     /// Check deferred constraints first.
     pub fn to_parts(&self) -> Result<CommandParts, SqlError> {
-        let mut parts = CommandParts::default();
+        let mut parts = CommandParts {
+            // The session adds a write for each schema.
+            writes: Vec::with_capacity(permanent(&self.rows).count() + self.schemas.len()),
+            index_writes: Vec::with_capacity(permanent(&self.entries).count()),
+            ..CommandParts::default()
+        };
         let mut conditions = BTreeMap::new();
         for (key, change) in permanent(&self.rows) {
             let is_created_and_deleted = change.is_deletion && change.expected.is_none();

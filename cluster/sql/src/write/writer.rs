@@ -1,7 +1,6 @@
 //! Changes of single rows, with their index entries and conditions.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
@@ -13,12 +12,11 @@ use super::rules::{DefaultRule, Referred, TableRules, find_table};
 use super::write_set::{
     EntryChange, LockPurpose, LockState, RowChange, RowCondition, RowLock, WriteSet, find_entry,
 };
-use crate::catalog::{Deferral, ObjectId, RowKey, index_entry_key, row_key, row_prefix};
+use crate::catalog::{Deferral, ObjectId, RowKey, index_entry_key, row_key};
 use crate::command::{ErasedContent, KEY_PREFIX_BYTES};
 use crate::datum::Datum;
 use crate::expression::Expression;
-use crate::key::prefix_end;
-use crate::query::{Direction, KeyRange, Run, Storage};
+use crate::query::Run;
 use crate::session::Environment;
 use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
@@ -507,7 +505,12 @@ impl<'a> Writer<'a> {
             values: values.into(),
             is_deletion,
             erased,
-            conditions: conditions.into(),
+            // The default is static, so most rows save an allocation.
+            conditions: if conditions.is_empty() {
+                Arc::default()
+            } else {
+                conditions.into()
+            },
         };
         self.writes.set_row(key, change)
     }
@@ -535,22 +538,6 @@ impl<'a> Writer<'a> {
                 }
             }
         }
-    }
-
-    /// Reports whether a table has a row.
-    pub(super) fn any_row(&self, rules: &TableRules) -> Result<bool, SqlError> {
-        let start = row_prefix(&rules.table).into_bytes();
-        let range = KeyRange {
-            end: prefix_end(&start).unwrap_or_default(),
-            start,
-            direction: Direction::Forward,
-        };
-        let mut is_found = false;
-        self.storage().scan_rows(&range, &mut |_, _| {
-            is_found = true;
-            ControlFlow::Break(())
-        })?;
-        Ok(is_found)
     }
 
     /// Replaces a row by a [complete](Self::complete_row) one, and returns its key.

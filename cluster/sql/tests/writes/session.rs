@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use pyralog_sql::command::TableId;
 use pyralog_sql::query::Limits;
 use pyralog_sql::{
     Datum, LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
@@ -142,4 +143,53 @@ fn large_transactions_end_with_an_error() {
     });
     assert_eq!(result.unwrap_err().state().code(), "54000");
     assert!(database.writes().is_empty());
+}
+
+#[test]
+fn ddl_visits_each_row_of_a_table_larger_than_the_memory_limit() {
+    let mut database = database(&[
+        "create table t (id int primary key, a int, b text)",
+        "insert into t select i, i, repeat('x', 1000) from generate_series(1, 4100) i",
+    ]);
+    let limits = Limits {
+        memory_bytes: 2 << 20,
+        ..Limits::default()
+    };
+    // Returns the numbers of changed rows of the table, and of changed index entries.
+    let mut run = |text: &str| {
+        database.execute("begin").unwrap();
+        let result = parse_statements(text)
+            .unwrap()
+            .iter()
+            .try_for_each(|syntax| {
+                database.with_environment(|environment, writes| {
+                    let prepared = prepare_statement(syntax, &[], environment)?;
+                    execute(&prepared, Vec::new(), limits.clone(), environment, writes).map(|_| ())
+                })
+            });
+        let parts = database.writes().to_parts().unwrap();
+        database.execute("rollback").unwrap();
+        result.map_err(|error| error.state().code().to_owned())?;
+        let rows = parts
+            .writes
+            .iter()
+            .filter(|write| write.key.table() >= TableId::FIRST_USER);
+        Ok((rows.count(), parts.index_writes.len()))
+    };
+    let error = |code: &str| Err(code.to_owned());
+    assert_eq!(run("select * from t order by a"), error("53400"));
+    assert_eq!(run("create unique index on t (a)"), Ok((0, 4100)));
+    assert_eq!(run("alter table t add check (a > 0)"), Ok((0, 0)));
+    assert_eq!(run("truncate t"), Ok((4100, 0)));
+    // The ends of the table, and of its first batch.
+    for a in [1, 1024, 1025, 4100] {
+        let check = format!("alter table t add check (a <> {a})");
+        assert_eq!(run(&check), error("23514"), "{a}");
+    }
+    let after_own_changes = "
+        update t set a = -a where id between 1020 and 1030;
+        delete from t where id between 2050 and 2059;
+        insert into t values (5000, 5000, '');
+        create unique index on t (a)";
+    assert_eq!(run(after_own_changes), Ok((22, 4091)));
 }

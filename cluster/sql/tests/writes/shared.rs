@@ -396,6 +396,23 @@ fn huge_commands_end_within_their_compute() {
     }
 }
 
+/// Local databases scan in batches of 1,024 rows. Here, their seeks would change receipts.
+#[test]
+fn compute_of_a_constraint_grows_evenly_with_the_rows() {
+    let [small, medium, large] = [1000, 1020, 1040].map(|count| {
+        let mut database = create(SchemaChanges::ByVote, &[]);
+        run(&mut database, OWNER, "create table t (id int primary key)").unwrap();
+        let insert = format!("insert into t select generate_series(1, {count})");
+        run(&mut database, OWNER, &insert).unwrap();
+        let command = build(&database, OWNER, "alter table t add check (id > 0)").encode();
+        let (compute, effects) = database.apply((account(OWNER), TIME), &command, COMPUTE_MAX);
+        effects.unwrap();
+        compute.get()
+    });
+    assert!(medium > small);
+    assert_eq!(large - medium, medium - small);
+}
+
 #[test]
 fn command_fails_exactly_below_its_compute() {
     let database = freight(SCHEMA);

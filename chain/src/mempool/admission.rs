@@ -82,14 +82,14 @@ impl Source {
 pub enum Submission {
     /// The transaction is queued; an [`AdmissionOutcome`] follows.
     Queued {
-        /// Id of the transaction.
-        id: TransactionId,
+        /// Id of the transaction with its signature.
+        signed_id: SignedTransactionId,
     },
     /// The transaction is already queued by another source or by this one. The
     /// [`AdmissionOutcome`] is reported for the first source.
     AlreadyQueued {
-        /// Id of the transaction.
-        id: TransactionId,
+        /// Id of the transaction with its signature.
+        signed_id: SignedTransactionId,
     },
     /// The transaction is already pending or in a block, see [`Mempool::status`]. This is
     /// not an error.
@@ -206,7 +206,7 @@ impl AdmissionQueue {
         }
         if let Some(noted) = self.queues.add_source(source, &signed_id) {
             return if noted {
-                Submission::AlreadyQueued { id }
+                Submission::AlreadyQueued { signed_id }
             } else {
                 Submission::Busy
             };
@@ -226,7 +226,7 @@ impl AdmissionQueue {
             signature,
         };
         if self.queues.push(source, waiting) {
-            Submission::Queued { id }
+            Submission::Queued { signed_id }
         } else {
             Submission::Busy
         }

@@ -57,7 +57,7 @@ impl Mempool {
         checked: &PoolTransaction,
         accounts: &A,
     ) -> Result<AdmissionState, A::Error> {
-        let account = match self.senders.get(&checked.sender()) {
+        let account = match self.queues.get(&checked.sender()) {
             Some(queue) => queue.account,
             None => accounts.account(&checked.sender())?,
         };
@@ -154,7 +154,7 @@ impl Mempool {
     ) -> Result<QueueSlot, Rejection> {
         self.rules.check_terms(checked, self.next_height())?;
         self.check_shielded(checked)?;
-        let queue = self.senders.get(&checked.sender()).map(Box::as_ref);
+        let queue = self.queues.get(&checked.sender());
         let account = queue.map_or(account, |queue| queue.account);
         check_nonce(checked.nonce(), account.nonce)?;
         let slot = self.find_slot(queue, checked)?;

@@ -100,17 +100,32 @@ impl Mempool {
         })
     }
 
-    /// Reads the changed accounts of senders with pending transactions, ordered by address.
+    /// Reads the changed accounts of senders with pending transactions, ordered by address. Skips
+    /// senders whose only transaction has the nonce of an included one, because their queues are removed.
     fn read_touched<A: Accounts>(
         &self,
         tip: &NewTip<'_>,
         accounts: &A,
     ) -> Result<Vec<(Address, AccountState)>, A::Error> {
-        let senders = tip.included.iter().map(|included| included.sender);
-        let mut addresses: Vec<Address> = tip.touched.iter().copied().chain(senders).collect();
+        let (mut addresses, mut emptied) = (Vec::new(), Vec::new());
+        for Included { sender, nonce, .. } in tip.included {
+            let Some(id) = self.queues.find(sender) else {
+                continue;
+            };
+            let queue = &self.queues[id];
+            if queue.entries().len() == 1 && queue.last_nonce() == Some(*nonce) {
+                emptied.push(id);
+            } else {
+                addresses.push(*sender);
+            }
+        }
+        emptied.sort_unstable();
+        addresses.extend(tip.touched.iter().filter(|address| {
+            let queue = self.queues.find(address);
+            queue.is_some_and(|queue| emptied.binary_search(&queue).is_err())
+        }));
         addresses.sort_unstable();
         addresses.dedup();
-        addresses.retain(|address| self.senders.contains_key(address));
         let read = |address| Ok((address, accounts.account(&address)?));
         addresses.into_iter().map(read).collect()
     }
@@ -127,10 +142,10 @@ impl Mempool {
             self.remove_included(included, &mut removed);
         }
         for (sender, account) in read {
-            if !self.senders.contains_key(&sender) {
+            let Some(queue) = self.queues.find(&sender) else {
                 continue;
-            }
-            self.set_account(sender, account);
+            };
+            self.set_account(queue, account);
             removed.extend(self.remove_used_nonces(sender, account.nonce));
             removed.extend(
                 self.remove_unpayable(sender)
@@ -183,7 +198,7 @@ impl Mempool {
     }
 
     fn first_nonce(&self, sender: Address) -> Option<Nonce> {
-        let first = self.senders.get(&sender)?.entries().first()?;
+        let first = self.queues.get(&sender)?.entries().first()?;
         Some(first.transaction.nonce())
     }
 
@@ -193,7 +208,7 @@ impl Mempool {
         sender: Address,
     ) -> Vec<(RemovedEntry, RemovedTransaction)> {
         let mut gone = Vec::new();
-        let Some(queue) = self.senders.get(&sender) else {
+        let Some(queue) = self.queues.get(&sender) else {
             return gone;
         };
         let balance = queue.account.balance;
@@ -219,13 +234,13 @@ impl Mempool {
     }
 
     fn last_nonce(&self, sender: Address) -> Option<Nonce> {
-        self.senders.get(&sender)?.last_nonce()
+        self.queues.get(&sender)?.last_nonce()
     }
 
     fn remove_expired(&mut self) -> Vec<RemovedTransaction> {
         let mut left = Vec::new();
-        while let Some((sender, nonce)) = self.first_expired() {
-            let Some(taken) = self.remove(sender, nonce) else {
+        while let Some((queue, nonce)) = self.first_expired() {
+            let Some(taken) = self.remove_from(queue, nonce) else {
                 break;
             };
             let valid_until = taken.entry.transaction.body().valid_until;

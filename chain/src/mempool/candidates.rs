@@ -6,9 +6,9 @@ use std::collections::{BinaryHeap, btree_map};
 use std::iter::Peekable;
 
 use pyralog_primitives::block::BLOCK_TRANSACTION_COUNT_MAX;
-use pyralog_primitives::{Address, Amount, ByteCount, Compute};
+use pyralog_primitives::{Amount, ByteCount, Compute};
 
-use super::index::HeadKey;
+use super::index::{HeadKey, QueueWithLimit};
 use super::pool::Mempool;
 use super::pool_transaction::PoolTransaction;
 use super::queue::{Entry, Queue};
@@ -33,7 +33,7 @@ pub struct BlockSpace {
 #[derive(Debug)]
 pub struct Candidates<'a> {
     pool: &'a Mempool,
-    heads: Peekable<btree_map::Iter<'a, HeadKey, Address>>,
+    heads: Peekable<btree_map::Iter<'a, HeadKey, QueueWithLimit>>,
     /// Next transactions of senders whose earlier ones are selected.
     followers: BinaryHeap<Cursor<'a>>,
     base_fee: Amount,
@@ -84,8 +84,8 @@ impl<'a> Candidates<'a> {
         let follower = self.followers.peek().map(Cursor::key);
         match self.heads.peek() {
             Some((head, _)) if follower.is_none_or(|follower| **head < follower) => {
-                let (_, sender) = self.heads.next()?;
-                let queue = self.pool.senders.get(sender)?;
+                let (_, &(queue, _)) = self.heads.next()?;
+                let queue = &self.pool.queues[queue];
                 Some(Cursor { queue, position: 0 })
             }
             _ => self.followers.pop(),

@@ -79,7 +79,7 @@ impl Mempool {
     }
 
     fn remove_cheapest(&mut self, cheapest: &EvictionCandidate) -> RemovedEntry {
-        self.remove_last(cheapest.sender)
+        self.remove_last(self.queues[cheapest.queue].sender)
             .expect("the indexes hold only senders that have something pending")
     }
 

@@ -1,15 +1,17 @@
 //! Pool-wide indexes: sender queues ordered for block building and for eviction.
 //!
-//! Each queue has at most one entry in each index, so updating a queue costs a few tree
-//! steps, regardless of the pool size.
+//! A queue without nonce gaps that covers the base fee is in two indexes, so updating it costs
+//! a few tree steps. Only queues below the base fee are indexed by their fee limits, so a rising
+//! base fee may cost a scan of the other ones: at most one for each block that raises it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use pyralog_primitives::{Address, Amount, ByteCount};
+use pyralog_primitives::{Amount, ByteCount};
 
 use super::priority::Priority;
 use super::queue::{Arrival, Head, IndexData, Tail};
+use super::queues::QueueId;
 use super::status::Standing;
 
 /// Orders equal transactions with the latest arrival first, for eviction.
@@ -18,26 +20,31 @@ type LatestFirst = Reverse<Arrival>;
 /// Orders queue heads by priority, equal ones by arrival.
 pub(super) type HeadKey = (Reverse<Priority>, Arrival);
 
+/// Queue with the highest base fee that its head or tail covers.
+pub(super) type QueueWithLimit = (QueueId, Amount);
+
 #[derive(Clone, Debug)]
 pub(super) struct Indexes {
     base_fee: Amount,
+    /// Lower bound of the base fee limits of all heads and tails that cover the base fee.
+    covering_limit_min: Amount,
     /// Heads that cover the base fee, highest priority first.
-    includable_heads: BTreeMap<HeadKey, Address>,
-    /// All heads, by the highest base fee that they cover.
-    heads: BTreeMap<(Amount, Arrival), (Priority, Address)>,
+    includable_heads: BTreeMap<HeadKey, QueueWithLimit>,
+    /// The other heads, by the highest base fee that they cover.
+    underpriced_heads: BTreeMap<(Amount, Arrival), (QueueId, Priority)>,
     /// Tails of queues without nonce gaps, by priority.
-    tails_by_priority: BTreeMap<(Priority, LatestFirst), Address>,
-    /// The same tails, by the highest base fee that they cover.
-    tails_by_limit: BTreeMap<(Amount, LatestFirst), Address>,
+    tails: BTreeMap<(Priority, LatestFirst), QueueWithLimit>,
+    /// Those of them that do not cover the base fee, by the highest one that they cover.
+    underpriced_tails: BTreeMap<(Amount, LatestFirst), QueueId>,
     /// Tails behind nonce gaps, by priority.
-    gapped: BTreeMap<(Priority, LatestFirst), Address>,
+    gapped: BTreeMap<(Priority, LatestFirst), QueueId>,
     gapped_weight: u64,
 }
 
 /// Next transaction to evict.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EvictionCandidate {
-    pub(super) sender: Address,
+    pub(super) queue: QueueId,
     pub(super) standing: Standing,
     pub(super) priority: Priority,
 }
@@ -46,10 +53,11 @@ impl Indexes {
     pub(super) fn new(base_fee: Amount) -> Self {
         Self {
             base_fee,
+            covering_limit_min: Amount::MAX,
             includable_heads: BTreeMap::new(),
-            heads: BTreeMap::new(),
-            tails_by_priority: BTreeMap::new(),
-            tails_by_limit: BTreeMap::new(),
+            underpriced_heads: BTreeMap::new(),
+            tails: BTreeMap::new(),
+            underpriced_tails: BTreeMap::new(),
             gapped: BTreeMap::new(),
             gapped_weight: 0,
         }
@@ -63,44 +71,80 @@ impl Indexes {
         ByteCount::new(self.gapped_weight)
     }
 
-    pub(super) fn includable_heads(&self) -> &BTreeMap<HeadKey, Address> {
+    pub(super) fn includable_heads(&self) -> &BTreeMap<HeadKey, QueueWithLimit> {
         &self.includable_heads
     }
 
-    /// Sets the base fee. Updates only the heads whose limits are between the old and the
-    /// new base fee.
+    /// Sets the base fee, and moves the heads and tails whose limits it crosses.
     pub(super) fn set_base_fee(&mut self, base_fee: Amount) {
         let before = std::mem::replace(&mut self.base_fee, base_fee);
-        let edge = |base_fee| (base_fee, Arrival(0));
-        for (&(_, arrival), &(priority, sender)) in self
-            .heads
-            .range(edge(before.min(base_fee))..edge(before.max(base_fee)))
-        {
-            let key = (Reverse(priority), arrival);
-            if base_fee < before {
-                self.includable_heads.insert(key, sender);
-            } else {
-                self.includable_heads.remove(&key);
-            }
+        if base_fee < before {
+            self.promote();
+        } else if base_fee > self.covering_limit_min {
+            self.demote(before);
         }
     }
 
-    pub(super) fn update(&mut self, sender: Address, before: &IndexData, after: &IndexData) {
+    /// Removes the heads and tails that cover a lower base fee from the underpriced ones.
+    fn promote(&mut self) {
+        let heads = self
+            .underpriced_heads
+            .split_off(&(self.base_fee, Arrival(0)));
+        for ((base_fee_limit, arrival), (queue, priority)) in heads {
+            let head = Head {
+                priority,
+                base_fee_limit,
+                arrival,
+            };
+            self.insert_head(&head, queue);
+        }
+        let first = (self.base_fee, Reverse(Arrival(u64::MAX)));
+        let tails = self.underpriced_tails.split_off(&first);
+        if let Some(((limit, _), _)) = tails.first_key_value() {
+            self.covering_limit_min = self.covering_limit_min.min(*limit);
+        }
+    }
+
+    /// Adds the heads and tails that covered only the lower base fee `before` to the underpriced ones.
+    fn demote(&mut self, before: Amount) {
+        let mut limit_min = Amount::MAX;
+        self.includable_heads
+            .retain(|&(Reverse(priority), arrival), &mut (queue, limit)| {
+                let is_covering = limit >= self.base_fee;
+                if is_covering {
+                    limit_min = limit_min.min(limit);
+                } else {
+                    self.underpriced_heads
+                        .insert((limit, arrival), (queue, priority));
+                }
+                is_covering
+            });
+        for (&(_, arrival), &(queue, limit)) in &self.tails {
+            if limit >= self.base_fee {
+                limit_min = limit_min.min(limit);
+            } else if limit >= before {
+                self.underpriced_tails.insert((limit, arrival), queue);
+            }
+        }
+        self.covering_limit_min = limit_min;
+    }
+
+    pub(super) fn update(&mut self, queue: QueueId, before: &IndexData, after: &IndexData) {
         if before.head != after.head {
-            before.head.iter().for_each(|head| self.remove_head(head));
-            after
-                .head
-                .iter()
-                .for_each(|head| self.insert_head(head, sender));
+            if let Some(head) = &before.head {
+                self.remove_head(head);
+            }
+            if let Some(head) = &after.head {
+                self.insert_head(head, queue);
+            }
         }
         if before.ready_tail != after.ready_tail {
             if let Some(tail) = &before.ready_tail {
-                self.tails_by_priority.remove(&priority_key(tail));
-                self.tails_by_limit.remove(&limit_key(tail));
+                self.tails.remove(&priority_key(tail));
+                self.underpriced_tails.remove(&limit_key(tail));
             }
             if let Some(tail) = &after.ready_tail {
-                self.tails_by_priority.insert(priority_key(tail), sender);
-                self.tails_by_limit.insert(limit_key(tail), sender);
+                self.insert_tail(tail, queue);
             }
         }
         if before.gapped_tail != after.gapped_tail {
@@ -108,26 +152,43 @@ impl Indexes {
                 self.gapped.remove(&priority_key(tail));
             }
             if let Some(tail) = &after.gapped_tail {
-                self.gapped.insert(priority_key(tail), sender);
+                self.gapped.insert(priority_key(tail), queue);
             }
         }
         self.gapped_weight -= before.gapped_weight.get();
         self.gapped_weight += after.gapped_weight.get();
     }
 
-    fn insert_head(&mut self, head: &Head, sender: Address) {
-        let key = (head.base_fee_limit, head.arrival);
-        self.heads.insert(key, (head.priority, sender));
-        if head.base_fee_limit >= self.base_fee {
+    fn insert_head(&mut self, head: &Head, queue: QueueId) {
+        let limit = head.base_fee_limit;
+        if limit >= self.base_fee {
+            self.covering_limit_min = self.covering_limit_min.min(limit);
             let key = (Reverse(head.priority), head.arrival);
-            self.includable_heads.insert(key, sender);
+            self.includable_heads.insert(key, (queue, limit));
+        } else {
+            self.underpriced_heads
+                .insert((limit, head.arrival), (queue, head.priority));
         }
     }
 
     fn remove_head(&mut self, head: &Head) {
-        self.heads.remove(&(head.base_fee_limit, head.arrival));
-        self.includable_heads
-            .remove(&(Reverse(head.priority), head.arrival));
+        if head.base_fee_limit >= self.base_fee {
+            self.includable_heads
+                .remove(&(Reverse(head.priority), head.arrival));
+        } else {
+            self.underpriced_heads
+                .remove(&(head.base_fee_limit, head.arrival));
+        }
+    }
+
+    fn insert_tail(&mut self, tail: &Tail, queue: QueueId) {
+        let limit = tail.base_fee_limit;
+        self.tails.insert(priority_key(tail), (queue, limit));
+        if limit >= self.base_fee {
+            self.covering_limit_min = self.covering_limit_min.min(limit);
+        } else {
+            self.underpriced_tails.insert(limit_key(tail), queue);
+        }
     }
 
     /// Returns the queue tail to evict next: first those behind a nonce gap; then the one
@@ -136,27 +197,22 @@ impl Indexes {
         if let Some(gapped) = self.cheapest_gapped() {
             return Some(gapped);
         }
-        let (standing, sender) = match self.tails_by_limit.first_key_value() {
-            Some(((limit, _), &sender)) if *limit < self.base_fee => {
-                (Standing::Underpriced, sender)
-            }
-            _ => (
-                Standing::Ready,
-                *self.tails_by_priority.first_key_value()?.1,
-            ),
+        let (&(priority, _), &(lowest, _)) = self.tails.first_key_value()?;
+        let (standing, queue) = match self.underpriced_tails.first_key_value() {
+            Some((_, &queue)) => (Standing::Underpriced, queue),
+            None => (Standing::Ready, lowest),
         };
-        let priority = self.tails_by_priority.first_key_value()?.0.0;
         Some(EvictionCandidate {
-            sender,
+            queue,
             standing,
             priority,
         })
     }
 
     pub(super) fn cheapest_gapped(&self) -> Option<EvictionCandidate> {
-        let (&(priority, _), &sender) = self.gapped.first_key_value()?;
+        let (&(priority, _), &queue) = self.gapped.first_key_value()?;
         Some(EvictionCandidate {
-            sender,
+            queue,
             standing: Standing::Gapped,
             priority,
         })

@@ -48,6 +48,7 @@ mod pool;
 mod pool_transaction;
 mod priority;
 mod queue;
+mod queues;
 mod rejection;
 mod rules;
 mod shielded;

@@ -1,9 +1,9 @@
 //! The pool of pending transactions.
 //!
-//! All other modules change it only through [`Mempool::put`] and [`Mempool::remove`],
+//! All other modules change it only through [`Mempool::put`] and [`Mempool::remove_from`],
 //! which keep queues, indexes and totals consistent.
 
-use std::collections::{BTreeMap, btree_map};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_primitives::state::AccountState;
@@ -18,6 +18,7 @@ use super::index::Indexes;
 use super::key::{IdKey, Lookup};
 use super::pool_transaction::{ACTION_OVERHEAD_BYTES, ENTRY_OVERHEAD_BYTES, PoolTransaction};
 use super::queue::{Arrival, Entry, Queue};
+use super::queues::{QueueId, Queues};
 use super::rules::AdmissionRules;
 use super::shielded::ShieldedIndex;
 use super::status::{EvictionReason, Past, RemovalReason, RemovedTransaction, Standing, Status};
@@ -99,14 +100,13 @@ pub struct Mempool {
     pub(super) limits: Limits,
     /// Height of the last block.
     pub(super) height: Height,
-    /// Boxed, because the map moves its values at each insertion and removal.
-    pub(super) senders: BTreeMap<Address, Box<Queue>>,
-    ids: Lookup<IdKey, (Address, Nonce)>,
+    pub(super) queues: Queues,
+    ids: Lookup<IdKey, (QueueId, Nonce)>,
     /// Transactions by short id. On a collision the last insert wins, and removing either transaction
     /// removes the entry. The node then fetches the transaction of a block from a peer.
     short_ids: Lookup<ShortId, PoolTransaction>,
     /// Positions by the last height at which the transaction is valid.
-    expiry: BTreeMap<(Height, Arrival), (Address, Nonce)>,
+    expiry: BTreeMap<(Height, Arrival), (QueueId, Nonce)>,
     pub(super) shielded: ShieldedIndex,
     pub(super) shielded_deposit: Amount,
     pub(super) statements: Arc<StatementRegistry>,
@@ -144,7 +144,7 @@ impl Mempool {
             rate_limit: None,
             limits,
             height,
-            senders: BTreeMap::new(),
+            queues: Queues::default(),
             ids: Lookup::new(),
             short_ids: Lookup::new(),
             expiry: BTreeMap::new(),
@@ -201,8 +201,15 @@ impl Mempool {
 
     /// Returns the pending transaction with this id.
     pub fn get(&self, id: &TransactionId) -> Option<&PoolTransaction> {
-        let (sender, nonce) = self.ids.get(&(*id).into())?;
-        Some(&self.senders.get(sender)?.get(*nonce)?.transaction)
+        let (queue, position) = self.locate(id)?;
+        Some(&queue.entries()[position].transaction)
+    }
+
+    /// Returns the queue of a pending transaction, and its position in it.
+    fn locate(&self, id: &TransactionId) -> Option<(&Queue, usize)> {
+        let &(queue, nonce) = self.ids.get(&(*id).into())?;
+        let queue = &self.queues[queue];
+        Some((queue, queue.position(nonce).ok()?))
     }
 
     /// Returns the pending transaction with this id and signature. It may miss one whose short id
@@ -221,9 +228,7 @@ impl Mempool {
     /// include them in sequence. Returns none if an earlier nonce is missing.
     pub fn ready_from(&self, id: &TransactionId) -> impl Iterator<Item = &PoolTransaction> {
         let ready = || {
-            let (sender, nonce) = self.ids.get(&(*id).into())?;
-            let queue = self.senders.get(sender)?;
-            let first = queue.position(*nonce).ok()?;
+            let (queue, first) = self.locate(id)?;
             queue.entries().get(first..queue.index_data.ready)
         };
         let ready = ready().unwrap_or_default();
@@ -239,9 +244,8 @@ impl Mempool {
     }
 
     fn standing(&self, id: &TransactionId) -> Option<Standing> {
-        let (sender, nonce) = self.ids.get(&(*id).into())?;
-        let queue = self.senders.get(sender)?;
-        Some(queue.standing(queue.position(*nonce).ok()?, self.base_fee()))
+        let (queue, position) = self.locate(id)?;
+        Some(queue.standing(position, self.base_fee()))
     }
 
     /// Reports whether the transaction is pending or in a block, so that submitting it
@@ -273,7 +277,7 @@ impl Mempool {
         sender: &Address,
         accounts: &A,
     ) -> Result<Nonce, A::Error> {
-        match self.senders.get(sender) {
+        match self.queues.get(sender) {
             Some(queue) => Ok(queue.next_nonce()),
             None => Ok(accounts.account(sender)?.nonce),
         }
@@ -281,7 +285,7 @@ impl Mempool {
 
     /// Iterates over all pending transactions, by sender, then by nonce.
     pub fn pending(&self) -> impl Iterator<Item = &PoolTransaction> {
-        let entries = self.senders.values().flat_map(|queue| queue.entries());
+        let entries = self.queues.iter().flat_map(Queue::entries);
         entries.map(|entry| &entry.transaction)
     }
 
@@ -290,32 +294,32 @@ impl Mempool {
     pub(super) fn put(&mut self, entry: Entry, account: AccountState) {
         let checked = &entry.transaction;
         let (sender, nonce) = (checked.sender(), checked.nonce());
+        let queue = self.queues.find_or_insert(sender, account);
         self.weight += checked.weight().get();
-        self.ids.insert(checked.id().into(), (sender, nonce));
+        self.ids.insert(checked.id().into(), (queue, nonce));
         let signed_id = checked.signed_id();
         self.short_ids.insert(signed_id.into(), checked.clone());
         let last = (checked.body().valid_until, entry.arrival);
-        self.expiry.insert(last, (sender, nonce));
+        self.expiry.insert(last, (queue, nonce));
         self.shielded.insert(checked.body(), (sender, nonce));
-        let queue = self
-            .senders
-            .entry(sender)
-            .or_insert_with(|| Box::new(Queue::new(account)));
-        queue.insert(entry);
-        refresh(&mut self.indexes, sender, queue);
+        self.queues[queue].insert(entry);
+        self.reindex(queue);
     }
 
     /// Removes the transaction with this sender and nonce.
     pub(super) fn remove(&mut self, sender: Address, nonce: Nonce) -> Option<RemovedEntry> {
-        let btree_map::Entry::Occupied(mut occupied) = self.senders.entry(sender) else {
-            return None;
-        };
-        let queue = occupied.get_mut();
-        let entry = queue.remove(nonce)?;
-        let account = queue.account;
-        refresh(&mut self.indexes, sender, queue);
-        if queue.entries().is_empty() {
-            occupied.remove();
+        self.remove_from(self.queues.find(&sender)?, nonce)
+    }
+
+    /// Removes the transaction with this nonce from a queue, and the queue if it is empty then.
+    pub(super) fn remove_from(&mut self, queue: QueueId, nonce: Nonce) -> Option<RemovedEntry> {
+        let entry = self.queues[queue].remove(nonce)?;
+        let Queue {
+            sender, account, ..
+        } = self.queues[queue];
+        self.reindex(queue);
+        if self.queues[queue].entries().is_empty() {
+            self.queues.remove(queue);
         }
         let checked = &entry.transaction;
         self.weight -= checked.weight().get();
@@ -328,27 +332,27 @@ impl Mempool {
     }
 
     pub(super) fn remove_last(&mut self, sender: Address) -> Option<RemovedEntry> {
-        let nonce = self.senders.get(&sender)?.last_nonce()?;
-        self.remove(sender, nonce)
+        let queue = self.queues.find(&sender)?;
+        self.remove_from(queue, self.queues[queue].last_nonce()?)
     }
 
     /// Updates the account of a queue after a block.
-    pub(super) fn set_account(&mut self, sender: Address, account: AccountState) {
-        if let Some(queue) = self.senders.get_mut(&sender) {
-            queue.account = account;
-            refresh(&mut self.indexes, sender, queue);
-        }
+    pub(super) fn set_account(&mut self, queue: QueueId, account: AccountState) {
+        self.queues[queue].account = account;
+        self.reindex(queue);
     }
 
     /// Returns the first transaction that can no longer be included in a block.
-    pub(super) fn first_expired(&self) -> Option<(Address, Nonce)> {
+    pub(super) fn first_expired(&self) -> Option<(QueueId, Nonce)> {
         let (&(valid_until, _), &first) = self.expiry.first_key_value()?;
         (valid_until < self.next_height()).then_some(first)
     }
-}
 
-fn refresh(indexes: &mut Indexes, sender: Address, queue: &mut Queue) {
-    let after = queue.current_index_data();
-    indexes.update(sender, &queue.index_data, &after);
-    queue.index_data = after;
+    /// Updates the index entries of a changed queue.
+    fn reindex(&mut self, id: QueueId) {
+        let queue = &mut self.queues[id];
+        let after = queue.current_index_data();
+        self.indexes.update(id, &queue.index_data, &after);
+        queue.index_data = after;
+    }
 }

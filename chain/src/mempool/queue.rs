@@ -1,7 +1,8 @@
 //! Queue of one sender's pending transactions, in nonce order.
 
 use pyralog_primitives::state::AccountState;
-use pyralog_primitives::{Amount, ByteCount, Nonce};
+use pyralog_primitives::{Address, Amount, ByteCount, Nonce};
+use smallvec::SmallVec;
 
 use super::pool_transaction::PoolTransaction;
 use super::priority::Priority;
@@ -41,10 +42,11 @@ impl Entry {
 /// Pending transactions of one sender. A queue in the pool is never empty.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
+    pub(super) sender: Address,
     /// Account of the sender after the last block that changed it.
     pub(super) account: AccountState,
-    /// Entries in strictly ascending nonce order.
-    entries: Vec<Entry>,
+    /// Entries in strictly ascending nonce order. Most senders have one, which is stored inline.
+    entries: SmallVec<[Entry; 1]>,
     /// Index entries of this queue.
     pub(super) index_data: IndexData,
 }
@@ -83,11 +85,11 @@ pub(super) struct Tail {
 }
 
 impl Queue {
-    pub(super) fn new(account: AccountState) -> Self {
+    pub(super) fn new(sender: Address, account: AccountState) -> Self {
         Self {
+            sender,
             account,
-            // Most senders have one pending transaction.
-            entries: Vec::with_capacity(1),
+            entries: SmallVec::new(),
             index_data: IndexData::default(),
         }
     }
@@ -115,7 +117,12 @@ impl Queue {
 
     pub(super) fn remove(&mut self, nonce: Nonce) -> Option<Entry> {
         let index = self.position(nonce).ok()?;
-        Some(self.entries.remove(index))
+        let entry = self.entries.remove(index);
+        // The pool's memory limit counts entries, not capacity.
+        if self.entries.len() * 4 <= self.entries.capacity() {
+            self.entries.shrink_to_fit();
+        }
+        Some(entry)
     }
 
     /// Returns the last nonce in the queue.

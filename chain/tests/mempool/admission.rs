@@ -93,13 +93,14 @@ fn is_bad_signature(fate: &AdmissionResult) -> bool {
 fn valid_transaction_is_admitted() {
     let mut node = Node::new(1);
     let (transaction, id) = (signed(0, 0), signed(0, 0).id());
+    let signed_id = transaction.signed_id();
     assert_eq!(
         node.submit(1, transaction.clone()),
-        Submission::Queued { id }
+        Submission::Queued { signed_id }
     );
     assert_eq!(
         node.submit(1, transaction.clone()),
-        Submission::AlreadyQueued { id }
+        Submission::AlreadyQueued { signed_id }
     );
     assert!(!node.admission.is_verified(&transaction.signed_id()));
     let outcomes = node.process_batch(8);
@@ -129,7 +130,11 @@ fn cached_ids_match_transaction() {
 fn forged_signature_is_cached_but_not_under_transaction_id() {
     let mut node = Node::new(1);
     let (bad, id) = (forged(0, 0), forged(0, 0).id());
-    assert_eq!(node.submit(1, bad.clone()), Submission::Queued { id });
+    let signed_id = bad.signed_id();
+    assert_eq!(
+        node.submit(1, bad.clone()),
+        Submission::Queued { signed_id }
+    );
     let outcomes = node.process_batch(8);
     assert!(is_bad_signature(&outcomes[0].result));
     assert_eq!(node.pool.status(&id), Status::Unknown);
@@ -139,7 +144,10 @@ fn forged_signature_is_cached_but_not_under_transaction_id() {
     assert_eq!(again.reason(), "bad_signature");
     assert!(again.is_peer_fault());
     // The same body with a valid signature is accepted.
-    assert_eq!(node.submit(2, signed(0, 0)), Submission::Queued { id });
+    let queued = Submission::Queued {
+        signed_id: signed(0, 0).signed_id(),
+    };
+    assert_eq!(node.submit(2, signed(0, 0)), queued);
     assert!(is_admitted(&node.process_batch(8)[0].result));
     // After an hour the signature would be verified again.
     let mut node = Node::new(1);
@@ -149,7 +157,7 @@ fn forged_signature_is_cached_but_not_under_transaction_id() {
     let offered = node
         .admission
         .submit(later, Source::new(1), bad, &node.pool);
-    assert_eq!(offered, Submission::Queued { id });
+    assert_eq!(offered, Submission::Queued { signed_id });
 }
 
 #[test]
@@ -204,12 +212,16 @@ fn verified_transaction_is_not_verified_again() {
 #[test]
 fn transaction_first_sent_by_forger_is_verified_for_next_source() {
     let mut node = Node::new(2);
-    let (honest, id) = (signed(0, 0), signed(0, 0).id());
+    let honest = signed(0, 0);
+    let signed_id = honest.signed_id();
     node.submit(1, forged(1, 0));
-    assert_eq!(node.submit(1, honest.clone()), Submission::Queued { id });
+    assert_eq!(
+        node.submit(1, honest.clone()),
+        Submission::Queued { signed_id }
+    );
     assert_eq!(
         node.submit(2, honest.clone()),
-        Submission::AlreadyQueued { id }
+        Submission::AlreadyQueued { signed_id }
     );
     let outcomes = node.process_batch(8);
     assert!(is_bad_signature(&outcomes[0].result));
@@ -245,19 +257,19 @@ fn all_sources_of_forgery_get_outcome() {
 #[test]
 fn source_above_limit_is_busy() {
     let mut node = Node::new(1);
-    let (transaction, id) = (signed(0, 0), signed(0, 0).id());
+    let (transaction, signed_id) = (signed(0, 0), signed(0, 0).signed_id());
     assert_eq!(
         node.submit(0, transaction.clone()),
-        Submission::Queued { id }
+        Submission::Queued { signed_id }
     );
     for source in 1..=OTHER_SOURCE_COUNT_MAX as u64 {
         assert_eq!(
             node.submit(source, transaction.clone()),
-            Submission::AlreadyQueued { id }
+            Submission::AlreadyQueued { signed_id }
         );
         assert_eq!(
             node.submit(source, transaction.clone()),
-            Submission::AlreadyQueued { id }
+            Submission::AlreadyQueued { signed_id }
         );
     }
     assert_eq!(node.submit(99, transaction), Submission::Busy);
@@ -327,17 +339,17 @@ fn queue_limit_includes_batches_in_flight() {
         node.submit(1, draft(count, 0).transaction()),
         Submission::Busy
     );
-    let id = draft(count, 0).pool_transaction().id();
+    let signed_id = draft(count, 0).transaction().signed_id();
     assert_eq!(
         node.submit(2, draft(count, 0).transaction()),
-        Submission::Queued { id }
+        Submission::Queued { signed_id }
     );
     node.complete(batch);
     let after = draft(count + 1, 0);
-    let id = after.clone().pool_transaction().id();
+    let signed_id = after.clone().transaction().signed_id();
     assert_eq!(
         node.submit(1, after.transaction()),
-        Submission::Queued { id }
+        Submission::Queued { signed_id }
     );
 }
 

@@ -92,6 +92,21 @@ fn only_changed_senders_are_read() {
 }
 
 #[test]
+fn sender_without_further_transactions_is_not_read() {
+    let (mut pool, mut ledger) = (pool(), MemoryAccounts::funded(3, 0));
+    let drafts = [draft(1, 0), draft(2, 0), draft(2, 1)];
+    let [only, first, _] = drafts.map(|draft| must_admit(&mut pool, &ledger, draft));
+    ledger.set(1, 1 << 60, 1);
+    ledger.set(2, 1 << 60, 1);
+    ledger.reads.set(0);
+    let block = [&only, &first].map(|one| included(one, Height::new(11)));
+    let touched = [address(1), address(2)];
+    pool.on_block(NOW, &tip(11, BASE_FEE, &block, &touched), &ledger)
+        .unwrap();
+    assert_eq!((ledger.reads.get(), pool.len()), (1, 1));
+}
+
+#[test]
 fn account_is_read_once_for_all_its_pending_transactions() {
     let (mut pool, ledger) = (pool(), MemoryAccounts::funded(50, 0));
     for nonce in 0..40 {

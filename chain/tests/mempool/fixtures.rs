@@ -218,8 +218,8 @@ impl Accounts for MemoryAccounts {
     }
 }
 
-/// Formats a pool without its records of past transactions, the only part that a
-/// rejection may change.
+/// Formats a pool without the parts that a rejection may change: the records of past transactions,
+/// the handles of queues, and the lower bound of the fee limits.
 pub(crate) fn dump(pool: &Mempool) -> String {
     let all = format!("{pool:?}");
     let (before, rest) = all.split_once("past: Past {").unwrap();
@@ -232,7 +232,17 @@ pub(crate) fn dump(pool: &Mempool) -> String {
         .map(|entry| entry.trim_end_matches(", "))
         .collect();
     entries.sort_unstable();
-    format!("{start}{}{middle}{after}", entries.concat())
+    let text = format!("{start}{}{middle}{after}", entries.concat());
+    let text = remove_values(&text, "QueueId(", ")");
+    remove_values(&text, "covering_limit_min:", ",")
+}
+
+/// Removes each occurrence of `start`, and the text up to the next `end`.
+fn remove_values(text: &str, start: &str, end: &str) -> String {
+    let mut parts = text.split(start);
+    let first = parts.next();
+    let rest = parts.map(|part| part.split_once(end).unwrap().1);
+    first.into_iter().chain(rest).collect()
 }
 
 /// Submits a transaction that must be admitted.

@@ -26,8 +26,11 @@ fn forging_source_does_not_delay_honest_ones() {
         refused += 1;
         for source in 1..=SOURCES {
             let transaction = signed((source - 1) * TRANSACTIONS_PER_SOURCE + round, 0);
-            let id = transaction.id();
-            assert_eq!(node.submit(source, transaction), Submission::Queued { id });
+            let (id, signed_id) = (transaction.id(), transaction.signed_id());
+            assert_eq!(
+                node.submit(source, transaction),
+                Submission::Queued { signed_id }
+            );
             honest.push(id);
         }
         // A batch has capacity for one transaction of each source, so none waits longer.

@@ -8,11 +8,12 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
+use pyralog_chain::mempool::EvictionReason;
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::{Bytes, Canonical};
 use pyralog_primitives::transaction::Transaction;
 
-use crate::fixtures::{MemoryAccounts, TransactionDraft, draft, must_admit, pool, transfer};
+use crate::fixtures::{MemoryAccounts, NOW, TransactionDraft, draft, must_admit, pool, transfer};
 
 struct CountingAllocator;
 
@@ -101,4 +102,25 @@ fn counted_memory_is_upper_bound_of_real_memory() {
         let long = senders().take(100).map(|one| one.bytes(bytes));
         assert_bounds("values", long.collect());
     }
+}
+
+#[test]
+fn queue_that_was_long_frees_its_memory() {
+    let (mut pool, ledger) = (pool(), MemoryAccounts::funded(2_000, 0));
+    let mut add_senders = |senders: std::ops::Range<u64>| {
+        let (counted, held) = (pool.bytes().get(), ALLOCATED_BYTES.get());
+        for sender in senders {
+            let admit = |nonce| must_admit(&mut pool, &ledger, draft(sender, nonce)).id();
+            let ids: Vec<_> = (0..65).map(admit).collect();
+            for id in &ids[1..] {
+                pool.evict(NOW, id, EvictionReason::NotProposed).unwrap();
+            }
+        }
+        let held = ALLOCATED_BYTES.get().wrapping_sub(held);
+        (pool.bytes().get() - counted, held as u64)
+    };
+    // Fills the records of removed transactions, which have a limit of their own.
+    add_senders(0..1_500);
+    let (counted, held) = add_senders(1_500..1_700);
+    assert!(held <= counted, "{held} bytes held, {counted} counted");
 }

@@ -286,7 +286,8 @@ impl PoolThread {
     /// Announces admitted transactions that can be included now, and later nonces that
     /// waited for them.
     fn announce_ready(&self, outcomes: &[AdmissionOutcome]) {
-        let (mut ready, mut seen) = (Vec::new(), HashSet::new());
+        let mut ready = Vec::with_capacity(outcomes.len());
+        let mut seen = HashSet::with_capacity(outcomes.len());
         for outcome in outcomes {
             if !matches!(outcome.result, AdmissionResult::Admitted(_)) || seen.contains(&outcome.id)
             {
@@ -498,16 +499,13 @@ impl PoolThread {
         let now = Clock::now();
         self.batch_policy.on_submit(source, Instant::now());
         for (index, transaction) in transactions.into_iter().enumerate() {
-            let signature = transaction.signature;
             let precheck = self.pool.precheck(&transaction, &self.accounts);
             let submission = match precheck.map_err(Halt::Read)? {
                 Some(rejection) => Submission::Rejected(rejection),
                 None => self.admission.submit(now, source, transaction, &self.pool),
             };
             let answer = match submission {
-                Submission::Queued { id } | Submission::AlreadyQueued { id } => {
-                    // The mempool identifies transactions by body, submitters by signed transaction.
-                    let signed_id = id.with_signature(&signature);
+                Submission::Queued { signed_id } | Submission::AlreadyQueued { signed_id } => {
                     self.waiters.add_waiter(signed_id, source, (call, index));
                     continue;
                 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use pyralog_chain::mempool::{AdmissionOutcome, AdmissionResult, Rejection, Source};
 use pyralog_primitives::{SignedTransactionId, TransactionId};
+use smallvec::SmallVec;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::handle::{SubmitError, SubmitResult};
@@ -30,7 +31,8 @@ struct Waiter {
 pub(super) struct Waiters {
     submissions: BTreeMap<u64, OpenSubmission>,
     next_submission_id: u64,
-    by_transaction: HashMap<SignedTransactionId, Vec<Waiter>>,
+    /// Most transactions have one waiter, which needs no allocation.
+    by_transaction: HashMap<SignedTransactionId, SmallVec<[Waiter; 1]>>,
 }
 
 impl Waiters {
@@ -63,8 +65,10 @@ impl Waiters {
         {
             open.results[index] = Some(answer);
             open.missing -= 1;
+            if open.missing == 0 {
+                self.finish_if_complete(call);
+            }
         }
-        self.finish_if_complete(call);
     }
 
     /// Registers a transaction whose result follows after its verification.
@@ -94,10 +98,11 @@ impl Waiters {
             | AdmissionResult::Known
             | AdmissionResult::Rejected(_) => true,
         };
-        for waiter in waiting.extract_if(.., |waiter| is_for(waiter)) {
+        for waiter in waiting.iter().filter(|waiter| is_for(waiter)) {
             let result = to_submit_result(outcome.id, &outcome.result);
             self.set_result(waiter.submission_id, waiter.index, result);
         }
+        waiting.retain(|waiter| !is_for(waiter));
         if !waiting.is_empty() {
             self.by_transaction.insert(outcome.signed_id, waiting);
         }

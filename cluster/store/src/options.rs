@@ -137,8 +137,13 @@ pub(crate) fn family_options(family: Family, cache: &Cache) -> RocksOptions {
         options.set_level_zero_file_num_compaction_trigger(8);
         options.set_level_zero_slowdown_writes_trigger(40);
         options.set_level_zero_stop_writes_trigger(72);
+        if family.access() == AccessPattern::LargeRows {
+            // The files do not overlap. If all levels had the same compression, the engine would only move
+            // them, and small files would accumulate. This way it merges them, and compresses them once.
+            options.set_compression_type(DBCompressionType::None);
+            options.set_bottommost_compression_type(DBCompressionType::Lz4);
+        }
     } else {
-        // Prevents trivial moves: a file is rewritten when it reaches the last level.
         options.set_bottommost_compression_type(DBCompressionType::Zstd);
     }
     options.set_block_based_table_factory(&table);

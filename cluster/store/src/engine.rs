@@ -538,23 +538,6 @@ mod tests {
     use crate::family::AccessPattern;
 
     #[test]
-    fn compaction_merges_files_with_ascending_keys() {
-        const FAMILIES: [Family; 1] = [crate::families::BLOCKS];
-        let engine = Engine::in_memory(&FAMILIES, &SharedOptions::of(&Options::default())).unwrap();
-        for key in 0..8 {
-            let mut batch = engine.batch();
-            batch
-                .rows
-                .put_cf(engine.family(FAMILIES[0]), [key], "value");
-            engine.write(batch, Durability::Synced).unwrap();
-            engine.flush().unwrap();
-        }
-        let options = rocksdb::WaitForCompactOptions::default();
-        engine.db.wait_for_compact(&options).unwrap();
-        assert_eq!(engine.db.live_files().unwrap().len(), 1);
-    }
-
-    #[test]
     fn bulk_write_flushes_only_the_family_that_it_fills() {
         const FAMILIES: [Family; 2] =
             [Family::new("rows", AccessPattern::PointReads), Family::META];

@@ -7,7 +7,7 @@ use std::fmt;
 pub struct Family {
     name: &'static str,
     access: AccessPattern,
-    pub(crate) is_write_optimized: bool,
+    pub(crate) has_small_memtables: bool,
 }
 
 /// Access pattern of a family.
@@ -30,15 +30,14 @@ impl Family {
         Self {
             name,
             access,
-            is_write_optimized: false,
+            has_small_memtables: false,
         }
     }
 
-    /// Selects small memtables and fast compression. Writes, flushes and compactions are cheaper, but
-    /// reads search more files, and the files are larger.
-    pub(crate) const fn write_optimized(self) -> Self {
+    /// Selects small memtables: inserts are cheaper and flushes shorter, but reads search more files.
+    pub(crate) const fn with_small_memtables(self) -> Self {
         Self {
-            is_write_optimized: true,
+            has_small_memtables: true,
             ..self
         }
     }

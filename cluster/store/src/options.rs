@@ -115,6 +115,7 @@ pub(crate) fn family_options(family: Family, cache: &Cache) -> RocksOptions {
         .get_options_from_string("bottommost_file_compaction_delay=3600")
         .expect("the engine that is linked knows this option");
     options.set_compression_type(DBCompressionType::Lz4);
+    options.set_bottommost_compression_type(DBCompressionType::Zstd);
     options.set_target_file_size_base(TABLE_FILE_BYTES);
     options.set_level_compaction_dynamic_level_bytes(true);
     match family.access() {
@@ -130,21 +131,13 @@ pub(crate) fn family_options(family: Family, cache: &Cache) -> RocksOptions {
             options.set_write_buffer_size(32 * MIB);
         }
     }
-    if family.is_write_optimized {
+    if family.has_small_memtables {
         options.set_write_buffer_size(SMALL_MEMTABLE_BYTES);
         // Twice the defaults, because memtables and their files are small.
         options.set_max_write_buffer_number(4);
         options.set_level_zero_file_num_compaction_trigger(8);
         options.set_level_zero_slowdown_writes_trigger(40);
         options.set_level_zero_stop_writes_trigger(72);
-        if family.access() == AccessPattern::LargeRows {
-            // The files do not overlap. If all levels had the same compression, the engine would only move
-            // them, and small files would accumulate. This way it merges them, and compresses them once.
-            options.set_compression_type(DBCompressionType::None);
-            options.set_bottommost_compression_type(DBCompressionType::Lz4);
-        }
-    } else {
-        options.set_bottommost_compression_type(DBCompressionType::Zstd);
     }
     options.set_block_based_table_factory(&table);
     options

@@ -11,8 +11,8 @@ export CARGO_TARGET_DIR ?= $(CACHE)/target
 # RocksDB is compiled once for each version, not by cargo.
 ifeq ($(shell uname -s),Linux)
 ROCKSDB_VERSION := $(shell sed -n '/^name = "librocksdb-sys"/{n;s/.*"\(.*\)"/\1/p}' Cargo.lock)
-ROCKSDB_RECIPE := $(firstword $(shell cat scripts/rocksdb.sh scripts/rocksdb_crc32c.cc | cksum))
-export ROCKSDB_LIB_DIR ?= $(CACHE)/rocksdb-$(ROCKSDB_VERSION)-$(ROCKSDB_RECIPE)
+ROCKSDB_SCRIPTS_CHECKSUM := $(firstword $(shell cat scripts/rocksdb.sh scripts/rocksdb_crc32c.cc | cksum))
+export ROCKSDB_LIB_DIR ?= $(CACHE)/rocksdb-$(ROCKSDB_VERSION)-$(ROCKSDB_SCRIPTS_CHECKSUM)
 export ROCKSDB_STATIC ?= 1
 endif
 # Proof verifier of the web console, which the node includes.

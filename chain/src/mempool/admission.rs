@@ -82,13 +82,13 @@ impl Source {
 pub enum Submission {
     /// The transaction is queued; an [`AdmissionOutcome`] follows.
     Queued {
-        /// Id of the transaction with its signature.
+        /// Id of the signed transaction.
         signed_id: SignedTransactionId,
     },
     /// The transaction is already queued by another source or by this one. The
     /// [`AdmissionOutcome`] is reported for the first source.
     AlreadyQueued {
-        /// Id of the transaction with its signature.
+        /// Id of the signed transaction.
         signed_id: SignedTransactionId,
     },
     /// The transaction is already pending or in a block, see [`Mempool::status`]. This is

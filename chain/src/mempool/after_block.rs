@@ -101,7 +101,7 @@ impl Mempool {
     }
 
     /// Reads the changed accounts of senders with pending transactions, ordered by address. Skips
-    /// senders whose only transaction has the nonce of an included one, because their queues are removed.
+    /// senders whose only pending nonce is in the block.
     fn read_touched<A: Accounts>(
         &self,
         tip: &NewTip<'_>,
@@ -109,7 +109,7 @@ impl Mempool {
     ) -> Result<Vec<(Address, AccountState)>, A::Error> {
         let (mut addresses, mut emptied) = (Vec::new(), Vec::new());
         for Included { sender, nonce, .. } in tip.included {
-            let Some(id) = self.queues.find(sender) else {
+            let Some(id) = self.queues.id_of(sender) else {
                 continue;
             };
             let queue = &self.queues[id];
@@ -121,7 +121,7 @@ impl Mempool {
         }
         emptied.sort_unstable();
         addresses.extend(tip.touched.iter().filter(|address| {
-            let queue = self.queues.find(address);
+            let queue = self.queues.id_of(address);
             queue.is_some_and(|queue| emptied.binary_search(&queue).is_err())
         }));
         addresses.sort_unstable();
@@ -142,7 +142,7 @@ impl Mempool {
             self.remove_included(included, &mut removed);
         }
         for (sender, account) in read {
-            let Some(queue) = self.queues.find(&sender) else {
+            let Some(queue) = self.queues.id_of(&sender) else {
                 continue;
             };
             self.set_account(queue, account);

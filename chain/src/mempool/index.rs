@@ -1,8 +1,8 @@
 //! Pool-wide indexes: sender queues ordered for block building and for eviction.
 //!
 //! A queue without nonce gaps that covers the base fee is in two indexes, so updating it costs
-//! a few tree steps. Only queues below the base fee are indexed by their fee limits, so a rising
-//! base fee may cost a scan of the other ones: at most one for each block that raises it.
+//! a few tree steps. Only underpriced queues are indexed by base fee limit, so a base fee increase
+//! may scan all other queues: O(n), at most once per block.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ type LatestFirst = Reverse<Arrival>;
 /// Orders queue heads by priority, equal ones by arrival.
 pub(super) type HeadKey = (Reverse<Priority>, Arrival);
 
-/// Queue with the highest base fee that its head or tail covers.
+/// Queue handle, and the base fee limit of its head or tail.
 pub(super) type QueueWithLimit = (QueueId, Amount);
 
 #[derive(Clone, Debug)]
@@ -30,11 +30,11 @@ pub(super) struct Indexes {
     covering_limit_min: Amount,
     /// Heads that cover the base fee, highest priority first.
     includable_heads: BTreeMap<HeadKey, QueueWithLimit>,
-    /// The other heads, by the highest base fee that they cover.
+    /// Underpriced heads, by base fee limit.
     underpriced_heads: BTreeMap<(Amount, Arrival), (QueueId, Priority)>,
     /// Tails of queues without nonce gaps, by priority.
     tails: BTreeMap<(Priority, LatestFirst), QueueWithLimit>,
-    /// Those of them that do not cover the base fee, by the highest one that they cover.
+    /// Underpriced tails, by base fee limit; also in `tails`.
     underpriced_tails: BTreeMap<(Amount, LatestFirst), QueueId>,
     /// Tails behind nonce gaps, by priority.
     gapped: BTreeMap<(Priority, LatestFirst), QueueId>,
@@ -85,7 +85,7 @@ impl Indexes {
         }
     }
 
-    /// Removes the heads and tails that cover a lower base fee from the underpriced ones.
+    /// Promotes underpriced heads and tails that cover the new, lower base fee.
     fn promote(&mut self) {
         let heads = self
             .underpriced_heads
@@ -105,7 +105,7 @@ impl Indexes {
         }
     }
 
-    /// Adds the heads and tails that covered only the lower base fee `before` to the underpriced ones.
+    /// Demotes heads and tails that covered the base fee `before`, but not the new one.
     fn demote(&mut self, before: Amount) {
         let mut limit_min = Amount::MAX;
         self.includable_heads

@@ -1,7 +1,7 @@
 //! The pool of pending transactions.
 //!
-//! All other modules change it only through [`Mempool::put`] and [`Mempool::remove_from`],
-//! which keep queues, indexes and totals consistent.
+//! All other modules change it only through [`Mempool::put`], [`Mempool::remove_from`] and
+//! [`Mempool::set_account`], which keep queues, indexes and totals consistent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -294,7 +294,7 @@ impl Mempool {
     pub(super) fn put(&mut self, entry: Entry, account: AccountState) {
         let checked = &entry.transaction;
         let (sender, nonce) = (checked.sender(), checked.nonce());
-        let queue = self.queues.find_or_insert(sender, account);
+        let queue = self.queues.id_or_insert(sender, account);
         self.weight += checked.weight().get();
         self.ids.insert(checked.id().into(), (queue, nonce));
         let signed_id = checked.signed_id();
@@ -308,7 +308,7 @@ impl Mempool {
 
     /// Removes the transaction with this sender and nonce.
     pub(super) fn remove(&mut self, sender: Address, nonce: Nonce) -> Option<RemovedEntry> {
-        self.remove_from(self.queues.find(&sender)?, nonce)
+        self.remove_from(self.queues.id_of(&sender)?, nonce)
     }
 
     /// Removes the transaction with this nonce from a queue, and the queue if it is empty then.
@@ -332,7 +332,7 @@ impl Mempool {
     }
 
     pub(super) fn remove_last(&mut self, sender: Address) -> Option<RemovedEntry> {
-        let queue = self.queues.find(&sender)?;
+        let queue = self.queues.id_of(&sender)?;
         self.remove_from(queue, self.queues[queue].last_nonce()?)
     }
 

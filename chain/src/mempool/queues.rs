@@ -1,4 +1,4 @@
-//! Slab of all sender queues. Indexes refer to a queue by its handle, which needs no search.
+//! Slab of all sender queues. Indexes refer to a queue by its handle, an O(1) lookup.
 
 use std::collections::{BTreeMap, btree_map};
 use std::fmt;
@@ -10,7 +10,7 @@ use slab::Slab;
 
 use super::queue::Queue;
 
-/// Handle of a queue. It is reused after the queue is removed, so no result may depend on its order.
+/// Handle of a queue. Handles are reused, so results must not depend on their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct QueueId(usize);
 
@@ -43,17 +43,17 @@ pub(super) struct Queues {
 
 impl Queues {
     /// Returns the handle of a sender's queue.
-    pub(super) fn find(&self, sender: &Address) -> Option<QueueId> {
+    pub(super) fn id_of(&self, sender: &Address) -> Option<QueueId> {
         self.by_sender.get(&sender.into()).copied()
     }
 
     /// Returns the queue of a sender.
     pub(super) fn get(&self, sender: &Address) -> Option<&Queue> {
-        self.find(sender).map(|id| &self[id])
+        self.id_of(sender).map(|id| &self[id])
     }
 
     /// Returns the handle of a sender's queue; creates an empty queue if there is none.
-    pub(super) fn find_or_insert(&mut self, sender: Address, account: AccountState) -> QueueId {
+    pub(super) fn id_or_insert(&mut self, sender: Address, account: AccountState) -> QueueId {
         match self.by_sender.entry((&sender).into()) {
             btree_map::Entry::Occupied(entry) => *entry.get(),
             btree_map::Entry::Vacant(entry) => {

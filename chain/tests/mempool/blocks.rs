@@ -92,7 +92,7 @@ fn only_changed_senders_are_read() {
 }
 
 #[test]
-fn sender_without_further_transactions_is_not_read() {
+fn account_is_not_read_if_block_empties_its_queue() {
     let (mut pool, mut ledger) = (pool(), MemoryAccounts::funded(3, 0));
     let drafts = [draft(1, 0), draft(2, 0), draft(2, 1)];
     let [only, first, _] = drafts.map(|draft| must_admit(&mut pool, &ledger, draft));

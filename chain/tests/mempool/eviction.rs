@@ -230,25 +230,25 @@ fn lower_base_fee_changes_eviction_order() {
 }
 
 #[test]
-fn transaction_is_underpriced_exactly_while_the_base_fee_exceeds_its_limit() {
+fn underpriced_status_follows_base_fee() {
     let ledger = funded_accounts();
     let generous = draft(1, 0).tip(900_000).base_fee_limit(BASE_FEE.get());
     let id = generous.clone().pool_transaction().id();
-    for surcharges in [&[0][..], &[1], &[1, 2], &[1, 0], &[1, 0, 1]] {
+    for increases in [&[0][..], &[1], &[1, 2], &[1, 0], &[1, 0, 1]] {
         let mut pool = small_pool();
         must_admit(&mut pool, &ledger, generous.clone());
         fill_pool(&mut pool, &ledger, 10);
-        for (surcharge, height) in surcharges.iter().zip(11..) {
-            let base_fee = Amount::new(BASE_FEE.get() + surcharge);
+        for (increase, height) in increases.iter().zip(11..) {
+            let base_fee = Amount::new(BASE_FEE.get() + increase);
             pool.on_block(NOW, &tip(height, base_fee, &[], &[]), &ledger)
                 .unwrap();
         }
-        let is_underpriced = surcharges.last() != Some(&0);
+        let is_underpriced = increases.last() != Some(&0);
         let base_fee = pool.base_fee();
         let best = candidates(&mut pool, base_fee, UNLIMITED_SPACE)[0].id();
-        assert_eq!(best != id, is_underpriced, "{surcharges:?}");
+        assert_eq!(best != id, is_underpriced, "{increases:?}");
         let removed = admit(&mut pool, &ledger, draft(2, 0).tip(11));
-        assert_eq!(removed[0].id == id, is_underpriced, "{surcharges:?}");
+        assert_eq!(removed[0].id == id, is_underpriced, "{increases:?}");
     }
 }
 

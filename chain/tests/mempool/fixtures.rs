@@ -219,7 +219,7 @@ impl Accounts for MemoryAccounts {
 }
 
 /// Formats a pool without the parts that a rejection may change: the records of past transactions,
-/// the handles of queues, and the lower bound of the fee limits.
+/// the handles of queues, and the lower bound of the base fee limits.
 pub(crate) fn dump(pool: &Mempool) -> String {
     let all = format!("{pool:?}");
     let (before, rest) = all.split_once("past: Past {").unwrap();

@@ -105,7 +105,7 @@ fn counted_memory_is_upper_bound_of_real_memory() {
 }
 
 #[test]
-fn queue_that_was_long_frees_its_memory() {
+fn shrunk_queue_releases_capacity() {
     let (mut pool, ledger) = (pool(), MemoryAccounts::funded(2_000, 0));
     let mut add_senders = |senders: std::ops::Range<u64>| {
         let (counted, held) = (pool.bytes().get(), ALLOCATED_BYTES.get());

@@ -15,12 +15,12 @@ use crate::sql_type::SqlType;
 /// Maximum length of a value in the description of a row, as in PostgreSQL.
 const DESCRIBED_BYTES_MAX: usize = 64;
 /// Initial capacity of an encoded row. Too low: the buffer grows in several steps. Too high: unused memory.
-const ROW_BYTES_TYPICAL: usize = 128;
+const ROW_BUFFER_BYTES_INITIAL: usize = 128;
 
 /// Returns the encoded values of a row.
 pub(crate) fn encode_row(row: &[Datum]) -> Vec<u8> {
-    let mut values = Vec::with_capacity(ROW_BYTES_TYPICAL);
-    let mut cell = Vec::with_capacity(ROW_BYTES_TYPICAL);
+    let mut values = Vec::with_capacity(ROW_BUFFER_BYTES_INITIAL);
+    let mut cell = Vec::with_capacity(ROW_BUFFER_BYTES_INITIAL);
     for datum in row {
         if datum.is_null() {
             push_value(None, &mut values);

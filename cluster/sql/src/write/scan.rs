@@ -10,8 +10,8 @@ use crate::key::prefix_end;
 use crate::query::{Direction, KeyRange, Storage};
 use crate::sql_error::SqlError;
 
-/// Number of rows that a scan decodes at a time. Too low: many seeks. Too high: the rows need much memory.
-const BATCH_ROWS_MIN: usize = 1_024;
+/// Minimum number of rows per batch. Too low: many seeks. Too high: the rows need much memory.
+const BATCH_ROW_COUNT_MIN: usize = 1_024;
 
 impl Writer<'_> {
     /// Reports whether a table has a row.
@@ -29,7 +29,7 @@ impl Writer<'_> {
         self.read_rows(rules, &table_range(rules), usize::MAX)
     }
 
-    /// Passes the rows of a table to `visit`, in key order. It may change that row, but no other.
+    /// Passes the rows of a table to `visit`, in key order. `visit` may modify only the row it receives.
     pub(super) fn for_each_row(
         &mut self,
         rules: &TableRules,
@@ -39,7 +39,7 @@ impl Writer<'_> {
         let count_min = if self.environment.catalog.is_shared {
             usize::MAX
         } else {
-            BATCH_ROWS_MIN
+            BATCH_ROW_COUNT_MIN
         };
         let mut range = table_range(rules);
         loop {
@@ -84,8 +84,8 @@ impl Writer<'_> {
     }
 }
 
-/// Reports whether a batch has enough rows, and ends with one of the snapshot. After a row of the
-/// transaction, the next scan would skip the same tombstones again.
+/// Reports whether a batch is full and ends on a committed row. Resuming after an uncommitted row
+/// would rescan the tombstones before the next committed row.
 fn is_batch_complete(rows: &[FoundRow], count_min: usize) -> bool {
     rows.len() >= count_min && rows.last().is_some_and(|row| row.version.is_some())
 }

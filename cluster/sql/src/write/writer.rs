@@ -505,7 +505,7 @@ impl<'a> Writer<'a> {
             values: values.into(),
             is_deletion,
             erased,
-            // The default is static, so most rows save an allocation.
+            // `Arc::default()` does not allocate for an empty slice.
             conditions: if conditions.is_empty() {
                 Arc::default()
             } else {

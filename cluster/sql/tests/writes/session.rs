@@ -181,7 +181,7 @@ fn ddl_visits_each_row_of_a_table_larger_than_the_memory_limit() {
     assert_eq!(run("create unique index on t (a)"), Ok((0, 4100)));
     assert_eq!(run("alter table t add check (a > 0)"), Ok((0, 0)));
     assert_eq!(run("truncate t"), Ok((4100, 0)));
-    // The ends of the table, and of its first batch.
+    // Table and batch boundaries.
     for a in [1, 1024, 1025, 4100] {
         let check = format!("alter table t add check (a <> {a})");
         assert_eq!(run(&check), error("23514"), "{a}");

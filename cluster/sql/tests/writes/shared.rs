@@ -396,9 +396,9 @@ fn huge_commands_end_within_their_compute() {
     }
 }
 
-/// Local databases scan in batches of 1,024 rows. Here, their seeks would change receipts.
+/// Local databases scan in batches of 1,024 rows. A shared one must not: extra seeks would change receipts.
 #[test]
-fn compute_of_a_constraint_grows_evenly_with_the_rows() {
+fn check_validation_compute_is_linear_in_row_count() {
     let [small, medium, large] = [1000, 1020, 1040].map(|count| {
         let mut database = create(SchemaChanges::ByVote, &[]);
         run(&mut database, OWNER, "create table t (id int primary key)").unwrap();

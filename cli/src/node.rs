@@ -1,8 +1,7 @@
 //! RPC client for a node.
 //!
-//! Commands are synchronous functions. The async clients run on a single-threaded runtime
-//! that makes progress only while a command waits for a response. Only the commands that
-//! need a node create it.
+//! Commands are synchronous functions. HTTP connections have a thread, which notices when the node closes an idle
+//! one while the command proves or waits for a password. A subscription makes progress only while the command waits.
 
 use std::error::Error;
 use std::future::Future;
@@ -48,6 +47,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct NodeClient {
     endpoint: Endpoint,
     runtime: Runtime,
+    subscription_runtime: Runtime,
     http: PuzzleSolvingClient<HttpClient>,
 }
 
@@ -62,7 +62,10 @@ impl NodeClient {
         if let Some(authorization) = authorization {
             headers.insert("authorization", authorization);
         }
-        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build();
         let runtime = runtime.map_err(CliError::Runtime)?;
         let http = HttpClientBuilder::default()
             // Each request sets its own timeout.
@@ -77,6 +80,10 @@ impl NodeClient {
         Ok(Self {
             endpoint,
             runtime,
+            subscription_runtime: Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .map_err(CliError::Runtime)?,
             http: PuzzleSolvingClient(http),
         })
     }
@@ -159,7 +166,7 @@ impl NodeClient {
             let events = client.subscribe_events(Some(filter), Some(after)).await?;
             Ok((client.0, events))
         };
-        let connected = self.runtime.block_on(connect);
+        let connected = self.subscription_runtime.block_on(connect);
         let (client, events) = connected.map_err(|error: ClientError| self.node_error(error))?;
         Ok(EventSubscription {
             node: self,
@@ -234,7 +241,7 @@ impl EventSubscription<'_> {
     /// Returns the next event. Waits without a timeout.
     pub(crate) fn next(&mut self) -> Result<EventItem, NodeError> {
         let (client, events) = (&self.client, &mut self.events);
-        let item = self.node.runtime.block_on(async {
+        let item = self.node.subscription_runtime.block_on(async {
             match events.next().await {
                 Some(item) => Ok(item?),
                 None if client.is_connected() => Err(ClientError::Custom(
@@ -370,4 +377,51 @@ pub(crate) fn root_cause(error: &(dyn Error + 'static)) -> String {
 fn is_connection_refused(error: &(dyn Error + 'static)) -> bool {
     let refused = |cause: &io::Error| cause.kind() == io::ErrorKind::ConnectionRefused;
     error_chain(error).any(|cause| cause.downcast_ref().is_some_and(refused))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::{Shutdown, TcpListener};
+
+    use jsonrpsee::core::client::ClientT;
+
+    use super::*;
+
+    #[test]
+    fn client_reconnects_after_the_node_closes_an_idle_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let endpoint = Endpoint {
+            url: url.parse().unwrap(),
+            origin: UrlSource::Flag,
+        };
+        let client = NodeClient::new(endpoint, None).unwrap();
+        for id in 0..2 {
+            let listener = listener.try_clone().unwrap();
+            let node = std::thread::spawn(move || {
+                let (mut stream, _) = listener.accept().unwrap();
+                BufReader::new(&stream).skip_until(b'}').unwrap();
+                let body = format!(r#"{{"jsonrpc":"2.0","id":{id},"result":true}}"#);
+                write!(
+                    stream,
+                    "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}",
+                    body.len()
+                )
+                .unwrap();
+                stream
+            });
+            assert!(
+                client
+                    .request(|http| http.0.request::<bool, _>("ping", [id]))
+                    .unwrap()
+            );
+            let mut stream = node.join().unwrap();
+            stream.shutdown(Shutdown::Write).unwrap();
+            stream
+                .set_read_timeout(Some(Duration::from_mins(1)))
+                .unwrap();
+            io::copy(&mut stream, &mut io::sink()).expect("the idle client closes its side");
+        }
+    }
 }

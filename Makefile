@@ -1,32 +1,27 @@
 # Commands for development. `make` lists them.
-# `test` and `lint` write nothing into the checkout; `fix` does.
+# They write only to the cache and to `target`, except `fix`, `oracle`, `docs`, `install` and the benchmarks.
 
-SHELL := /bin/bash
-.SHELLFLAGS := -eu -o pipefail -c
+# Each recipe is one script, which owns the build directory while it runs.
+SHELL := scripts/with-build
+.SHELLFLAGS := bash -eu -o pipefail -c
+.ONESHELL:
+.SILENT:
 .DEFAULT_GOAL := help
+# These compile nothing there, or must not block other builds while their servers run.
+help test-tools run testnet sim chaos reproduce docs deny: private SHELL := /usr/bin/env
 
-# Outside the checkout, so that a fresh clone rebuilds only our own crates.
-CACHE := $(HOME)/.cache/pyralog
-export CARGO_TARGET_DIR ?= $(CACHE)/target
-# RocksDB is compiled once for each version, not by cargo.
-ifeq ($(shell uname -s),Linux)
-ROCKSDB_VERSION := $(shell sed -n '/^name = "librocksdb-sys"/{n;s/.*"\(.*\)"/\1/p}' Cargo.lock)
-ROCKSDB_SCRIPTS_CHECKSUM := $(firstword $(shell cat scripts/rocksdb.sh scripts/rocksdb_crc32c.cc | cksum))
-export ROCKSDB_LIB_DIR ?= $(CACHE)/rocksdb-$(ROCKSDB_VERSION)-$(ROCKSDB_SCRIPTS_CHECKSUM)
-export ROCKSDB_STATIC ?= 1
-endif
-# Proof verifier of the web console, which the node includes.
-export PYRALOG_CONSOLE_VERIFIER ?= $(CARGO_TARGET_DIR)/console/verifier.js
-# Arguments of the node for `make run`, and of `pyralog-testnet up` for `make testnet`.
+# For `make t` and `make check`: a crate, one of its test binaries or `lib`, and a part of the names of tests.
+P :=
+T :=
+F :=
+# Part of the long tier, such as 3/16: `make test` adds it, and `make test-long` runs only it.
+SHARE :=
+# `make install` puts the programs into PREFIX/bin.
+PREFIX ?= $(HOME)/.local
+# Arguments of the node for `make run`, of `pyralog-testnet up` for `make testnet`, and of nextest for `make t`.
 FLAGS ?=
 # Time for each decoder in `make fuzz`, in seconds.
 FUZZ_SECONDS ?= 60
-
-# SQL test suites of other projects. `make test` runs the small one, which cargo downloads.
-SUITES := $(CACHE)/sqllogictest
-
-# Minutes for which `make mirror` crashes servers under load; 0 means one crash of each.
-MIRROR_MINUTES ?= 0
 
 # Number of one-minute runs of `make cluster`.
 CLUSTER_RUNS ?= 20
@@ -34,196 +29,172 @@ CLUSTER_RUNS ?= 20
 # Number of two-minute runs of `make chaos` for each engine.
 CHAOS_SEEDS ?= 10
 
-# Seconds for which `make gossip` writes to three sites.
-GOSSIP_SECONDS ?= 3600
-
 # Scale factor of `make tpch`: 1 is about 1 GB.
 TPCH_SCALE ?= 1
 
 # Number of networks that `make sim` simulates.
 SIM_SEEDS ?= 20000
 
-CARGO := cargo
-say = @printf '\n== %s\n' "$(1)"
+CARGO := scripts/cargo
+say = printf '\n== %s\n' "$(1)"
 
 .PHONY: help
 help: ## list all targets
-	@printf 'Pyralog. Targets:\n\n'
-	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | sed -E 's/^([a-z-]+):.*## (.*)/  \1\t\2/' | expand -t 16
-	@printf '\nBuilds go to %s\n' "$(CARGO_TARGET_DIR)"
+	printf 'Pyralog. Targets:\n\n'
+	grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | sed -E 's/^([a-z-]+):.*## (.*)/  \1\t\2/' | expand -t 16
 
-.PHONY: bootstrap
-bootstrap: ## install missing packages on Debian and Ubuntu, or print their names
-	@scripts/bootstrap.sh
-	@$(if $(ROCKSDB_LIB_DIR),scripts/rocksdb.sh "$(ROCKSDB_LIB_DIR)")
-	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)"
-
-.PHONY: env
-env: ## print the environment in which plain cargo uses the same builds: eval "$(make env)"
-	@printf 'export %s=%q\n' CARGO_TARGET_DIR "$(CARGO_TARGET_DIR)" PYRALOG_CONSOLE_VERIFIER "$(PYRALOG_CONSOLE_VERIFIER)"
-	@$(if $(ROCKSDB_LIB_DIR),printf 'export %s=%q\n' ROCKSDB_LIB_DIR "$(ROCKSDB_LIB_DIR)" ROCKSDB_STATIC 1)
+.PHONY: test-tools
+test-tools:
+	scripts/tools.sh --tests
 
 .PHONY: build
-build: bootstrap ## build the node, the command line and the signer
-	$(call say,Building the node and the command line)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog -p pyralog-signer
-	@printf '\n  export PATH="%s:$$PATH"\n\n' "$(CARGO_TARGET_DIR)/debug"
+build: ## build all programs into target/bin
+	scripts/programs.sh pyralog-node pyralog pyralog-signer pyralog-zk pyralog-testnet
+	printf '\n  export PATH="%s:$$PATH"\n\n' "$$PWD/target/bin"
 
 .PHONY: run
-run: bootstrap ## build and start a network of one node with funded accounts (FLAGS="…" for the node)
-	$(call say,Building the node and the command line)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog
-	@scripts/run.sh "$(CARGO_TARGET_DIR)/debug" $(FLAGS)
+run: ## build and start a network of one node with funded accounts (FLAGS="…" for the node)
+	scripts/with-build scripts/programs.sh pyralog-node pyralog
+	exec scripts/run.sh "$$PWD/target/bin" $(FLAGS)
 
 .PHONY: testnet
-testnet: bootstrap ## build, and start four validators in the background (FLAGS="…" for `up`)
-	$(call say,Building the node and the programs for test networks)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog -p pyralog-testnet
-	@scripts/testnet.sh "$(CARGO_TARGET_DIR)/debug" $(FLAGS)
+testnet: ## build, and start four validators in the background (FLAGS="…" for `up`)
+	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
+	exec scripts/testnet.sh "$$PWD/target/bin" $(FLAGS)
+
+.PHONY: install
+install: ## build the release programs, and install them in PREFIX/bin (~/.local/bin)
+	scripts/install-programs.sh "$(PREFIX)/bin"
 
 .PHONY: test
-test: bootstrap lint ## run lints and all tests, as in CI
-	@scripts/test-tools.sh
-	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)" --required
-	@scripts/alerts.sh "$(CACHE)/promtool"
-	$(call say,Building all tests (the first time takes longest))
-	@$(CARGO) test --locked --workspace --no-run
-	$(call say,Running all tests)
-	@scripts/test.sh
-	@scripts/sqllogictest.sh "$(SUITES)" datafusion
-	@PYRALOG_SQLLOGICTEST="$(SUITES)" $(CARGO) test --locked --workspace --test writes -- --ignored datafusion_suite
-	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" unit network
-	$(call say,Everything passed)
+test: test-tools ## run the short tier of tests, and the lints
+	scripts/test.sh short $(SHARE)
+
+.PHONY: test-long
+test-long: test-tools ## run all tests and guides at full size
+	scripts/test.sh long $(SHARE)
+
+.PHONY: t
+t: test-tools ## test one crate: make t P=sql [T=queries] [F=name]
+	scripts/crate.sh test "$(P)" "$(T)" $(F) $(FLAGS)
+
+.PHONY: check
+check: ## run clippy on one crate: make check P=sql
+	scripts/crate.sh check "$(P)"
 
 .PHONY: sqllogictest
-sqllogictest: bootstrap ## run the SQL tests of SQLite and DataFusion (downloads them from crates.io and Maven)
-	@scripts/sqllogictest.sh "$(SUITES)" datafusion
-	@scripts/sqllogictest.sh "$(SUITES)" sqlite
-	@PYRALOG_SQLLOGICTEST="$(SUITES)" $(CARGO) test --locked --workspace --test writes -- --ignored --nocapture suite_passes
+sqllogictest: ## run the SQL tests of SQLite and DataFusion (downloads them from crates.io and Maven)
+	scripts/sqllogictest.sh "$$PYRALOG_CACHE/sqllogictest" sqlite
+	scripts/crate.sh test sql writes --run-ignored all --no-capture suite_passes
 
 .PHONY: oracle
-oracle: bootstrap ## record the results of PostgreSQL 15 for the SQL tests again
-	$(call say,Building the tests)
-	@$(CARGO) test --locked --workspace --test queries --test writes --test sessions --test engines --no-run
+oracle: ## record the results of PostgreSQL 15 for the SQL tests again
 	$(call say,Recording (about five minutes))
-	@scripts/postgres.sh cluster/sql/testdata/record.sh
-	@scripts/postgres.sh $(CARGO) test --locked --workspace --test queries --test writes --test sessions --test engines -- --ignored --test-threads 1 record_
+	scripts/postgres.sh cluster/sql/testdata/record.sh
+	scripts/postgres.sh scripts/nextest.sh --workspace --bin pyralog-deps --test queries --test writes --test sessions --test engines -- \
+		--profile one --run-ignored only --test-threads 1 record_
 
 .PHONY: sim
-sim: bootstrap ## simulate SIM_SEEDS networks with faults (20000), and the time to finality
-	$(call say,Building the simulator)
-	@$(CARGO) build --locked -p pyralog-testnet
-	@scripts/sim.sh "$(CARGO_TARGET_DIR)/debug/pyralog-testnet" $(SIM_SEEDS)
+sim: ## simulate SIM_SEEDS networks with faults (20000), and the time to finality
+	scripts/with-build scripts/programs.sh pyralog-testnet
+	scripts/sim.sh "$$PWD/target/bin/pyralog-testnet" $(SIM_SEEDS)
 	$(call say,Simulating proof of work and proof of stake)
-	@$(CARGO) test --locked --release -p pyralog-forks in_many_seeds -- --ignored --nocapture
+	$(CARGO) test --locked --release -p pyralog-forks in_many_seeds -- --ignored --nocapture
 
 .PHONY: clients
-clients: bootstrap ## run PostgreSQL clients against the database (needs Node.js, Java, Maven, Go)
-	$(call say,Building the command line)
-	@$(CARGO) build --locked -p pyralog
-	@scripts/clients.sh "$(CARGO_TARGET_DIR)/debug/pyralog"
+clients: ## run PostgreSQL clients against the database (needs Node.js, Java, Maven, Go)
+	scripts/programs.sh pyralog
+	scripts/clients.sh "$$PYRALOG_TARGET/debug/pyralog"
 
 .PHONY: mirror
-mirror: bootstrap ## test copies of PostgreSQL tables, with crashes for MIRROR_MINUTES (needs PostgreSQL 15)
-	$(call say,Building the command line and the tests)
-	@$(CARGO) build --locked -p pyralog
-	@MIRROR_MINUTES=$(MIRROR_MINUTES) $(CARGO) test --locked -p pyralog-mirror -- --ignored
+mirror: ## test copies of PostgreSQL tables, with crashes (needs PostgreSQL 15)
+	scripts/crate.sh test mirror mirror --run-ignored only
 
 .PHONY: cluster
-cluster: bootstrap ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
-	$(call say,Building the tests)
-	@$(CARGO) test --locked --workspace --test cli --test program --no-run
-	@for run in $$(seq $(CLUSTER_RUNS)); do \
-		PYRALOG_SECONDS=60 PYRALOG_PGBENCH=1 $(CARGO) test --quiet --locked --workspace --test cli -- --nocapture under_faults; \
-	done
+cluster: ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
+	PYRALOG_TEST_SCALE=2 scripts/crate.sh test cli cli --fail-fast --stress-count $(CLUSTER_RUNS) --no-capture under_faults
 
 .PHONY: chaos
-chaos: bootstrap ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (needs pgbench; four hours)
-	$(call say,Building the node and the programs for test networks)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog -p pyralog-testnet
-	@scripts/chaos.sh "$(CARGO_TARGET_DIR)/debug/pyralog-testnet" "$(CARGO_TARGET_DIR)/chaos" $(CHAOS_SEEDS)
+chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (needs pgbench; four hours)
+	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
+	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS)
 
 .PHONY: gossip
-gossip: bootstrap ## simulate gossip replication, then write to three sites under faults for GOSSIP_SECONDS (an hour)
-	$(call say,Building the tests)
-	@PYRALOG_SEEDS=20000 $(CARGO) test --locked -p pyralog-gossip --lib -- --nocapture
-	@PYRALOG_SECONDS=$(GOSSIP_SECONDS) $(CARGO) test --locked --workspace --test cli -- --nocapture gossip_faults
+gossip: ## simulate gossip replication, then write to three sites under faults for an hour
+	export PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120}
+	scripts/crate.sh test gossip lib --no-capture
+	scripts/crate.sh test cli cli --no-capture gossip_faults
 
 .PHONY: abci
-abci: bootstrap ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)
-	$(call say,Building the node and the command line)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog
-	@scripts/abci.sh "$(CARGO_TARGET_DIR)/debug"
+abci: ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)
+	scripts/programs.sh pyralog-node pyralog
+	scripts/abci.sh "$$PYRALOG_TARGET/debug"
 
 .PHONY: sdk
-sdk: bootstrap ## test the client libraries, their examples and the web console, also in Chromium
-	$(call say,Building the programs)
-	@$(CARGO) test --locked --workspace --test program --test cli --test zk --test guides --no-run
-	@scripts/sdk.sh "$(CARGO_TARGET_DIR)/debug" all
+sdk: ## test the client libraries, their examples and the web console, also in Chromium
+	scripts/programs.sh pyralog-node pyralog pyralog-zk pyralog-testnet
+	scripts/sdk.sh "$$PYRALOG_TARGET/debug" all
 
 .PHONY: lint
-lint: bootstrap ## check formatting, clippy and rustdoc
-	$(call say,Checking the formatting)
-	@$(CARGO) fmt --all --check
-	$(call say,Running clippy)
-	@$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
-	$(call say,Checking the documentation of the code)
-	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --document-private-items
+lint: ## check formatting, clippy and rustdoc
+	scripts/lint.sh rustfmt clippy rustdoc
 
 .PHONY: fix
 fix: ## format the code, and apply the fixes of clippy
-	@$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-	@$(CARGO) fmt --all
+	# Clippy changes the copy. As a patch, its changes cannot overwrite an edit of the checkout.
+	rsync --archive --checksum --delete "$$PYRALOG_TARGET"/{source,before}/
+	$(CARGO) clippy --locked --workspace --all-targets --fix --allow-no-vcs --allow-dirty
+	(cd "$$PYRALOG_TARGET" && diff -ru before source || true) | git apply --allow-empty
+	cargo fmt --all
 
 .PHONY: bench
-bench: bootstrap ## run the benchmarks, each compared with a reference
-	@scripts/bench.sh
+bench: ## run the benchmarks, each compared with a reference
+	scripts/bench.sh
 
 .PHONY: tpch
-tpch: bootstrap ## run the TPC-H queries, and compare answers and times with DuckDB (needs Python)
-	@scripts/tpch.sh "$(CACHE)/tpch" $(TPCH_SCALE)
+tpch: ## run the TPC-H queries, and compare answers and times with DuckDB (needs Python)
+	scripts/tpch.sh "$$PYRALOG_CACHE/tpch" $(TPCH_SCALE)
 
 .PHONY: bench-network
-bench-network: bootstrap ## load-test a network of four processes, and compare it with CometBFT and Cosmos SDK (needs Go)
-	@scripts/bench-network.sh
+bench-network: ## load-test a network of four processes, and compare it with CometBFT and Cosmos SDK (needs Go)
+	scripts/bench-network.sh
 
 .PHONY: bench-pgbench
-bench-pgbench: bootstrap ## run pgbench here and on PostgreSQL 15, alternately
-	@scripts/postgres.sh --tcp --durable scripts/bench-pgbench.sh
+bench-pgbench: ## run pgbench here and on PostgreSQL 15, alternately
+	scripts/postgres.sh --tcp --durable scripts/bench-pgbench.sh
 
 .PHONY: bench-cluster
-bench-cluster: bootstrap ## measure durable writes of three members, and compare them with etcd (needs Go)
-	@scripts/bench-cluster.sh
+bench-cluster: ## measure durable writes of three members, and compare them with etcd (needs Go)
+	scripts/bench-cluster.sh
 
 .PHONY: docs
-docs: bootstrap ## build the book into docs/book
-	@command -v mdbook >/dev/null || { printf '\n== Installing mdbook\n'; $(CARGO) install --locked mdbook; }
-	@mdbook build docs
+docs: ## build the book into docs/book
+	command -v mdbook >/dev/null || { printf '\n== Installing mdbook\n'; cargo install --locked mdbook; }
+	mdbook build docs
 
 .PHONY: package
-package: bootstrap ## build the release programs, and package them for Linux, Debian and containers
-	@scripts/console-verifier.sh "$(PYRALOG_CONSOLE_VERIFIER)" --required
-	@scripts/package.sh
+package: ## build the release programs, and package them for Linux, Debian and containers
+	scripts/console-verifier.sh "$$PYRALOG_CONSOLE_VERIFIER" --required
+	scripts/package.sh
 
 .PHONY: reproduce
-reproduce: bootstrap ## build the packages twice from scratch, and compare their checksums (hours)
-	@scripts/reproduce.sh
+reproduce: ## build the packages twice from scratch, and compare their checksums (hours)
+	scripts/reproduce.sh
 
 .PHONY: container
 container: package ## build the container image, and run the tour of the README in it (needs podman)
-	@scripts/container.sh "$(CARGO_TARGET_DIR)/package"
+	scripts/container.sh "$$PYRALOG_TARGET/package"
 
 .PHONY: deny
 deny: ## check the dependencies for vulnerabilities, licenses and sources
-	@command -v cargo-deny >/dev/null || { printf '\n== Installing cargo-deny\n'; $(CARGO) install --locked cargo-deny; }
-	@cargo-deny --locked check
+	command -v cargo-deny >/dev/null || { printf '\n== Installing cargo-deny\n'; cargo install --locked cargo-deny; }
+	cargo-deny --locked check
 
 .PHONY: fuzz
-fuzz: bootstrap ## fuzz every decoder for FUZZ_SECONDS each (60)
-	@fuzz/run.sh $(FUZZ_SECONDS)
+fuzz: ## fuzz every decoder for FUZZ_SECONDS each (60)
+	fuzz/run.sh $(FUZZ_SECONDS)
 
 .PHONY: fuzz-api
-fuzz-api: bootstrap ## fuzz REST and GraphQL with Schemathesis, five minutes each
-	$(call say,Building the node and the command line)
-	@$(CARGO) build --locked -p pyralog-node -p pyralog
-	@scripts/fuzz-api.sh "$(CARGO_TARGET_DIR)/debug" 300
+fuzz-api: ## fuzz REST and GraphQL with Schemathesis, five minutes each
+	scripts/programs.sh pyralog-node pyralog
+	scripts/fuzz-api.sh "$$PYRALOG_TARGET/debug" 300

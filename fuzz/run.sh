@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fuzzes each decoder for SECONDS: fuzz/run.sh SECONDS [DECODER...]
+# Fuzzes each decoder for SECONDS: scripts/with-build fuzz/run.sh SECONDS [DECODER...]
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -7,21 +7,21 @@ seconds=${1:?usage: fuzz/run.sh SECONDS [DECODER...]}
 shift
 # Separate from other builds, because the flags differ. The corpus is kept here
 # for the next run.
-work=${CARGO_TARGET_DIR:-$HOME/.cache/pyralog/target}/fuzz
+work=${PYRALOG_TARGET:?set by with-build}/fuzz
 host=$(rustc -vV | sed -n 's/^host: //p')
 
 echo "== Building the fuzzer (the first time takes a minute or two)"
-CARGO_TARGET_DIR=$work cargo build --locked --quiet --bin seeds
+../scripts/cargo build --target-dir "$work" --locked --quiet --bin seeds
 # The stable compiler accepts the unstable options for libFuzzer and
 # AddressSanitizer only with RUSTC_BOOTSTRAP.
-RUSTC_BOOTSTRAP=1 CARGO_TARGET_DIR=$work RUSTFLAGS="\
+RUSTC_BOOTSTRAP=1 RUSTFLAGS="\
   -Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
   -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
   -Cllvm-args=-sanitizer-coverage-pc-table \
   -Cllvm-args=-sanitizer-coverage-trace-compares \
   -Cllvm-args=-simplifycfg-branch-fold-threshold=0 \
   -Ccodegen-units=1 -Zsanitizer=address --cfg fuzzing -Cdebug-assertions" \
-  cargo build --locked --quiet --release --target "$host" --bin decode
+  ../scripts/cargo build --target-dir "$work" --locked --quiet --release --target "$host" --bin decode
 
 mapfile -t all < <("$work/debug/seeds" "$work/corpus")
 decoders=("$@")

@@ -11,7 +11,7 @@ bin=$(realpath "${1:?usage: abci.sh BIN_DIR [SCENARIO...]}")
 scenarios=("${@:2}")
 if [[ ${#scenarios[@]} -eq 0 ]]; then scenarios=(cometbft-0.38 cometbft-1 kvstore cosmos); fi
 driver=$(realpath "$(dirname "$0")/../testnet/abci")
-tools=$(realpath -m "${CARGO_TARGET_DIR:?is not set; run \`make abci\`}/abci")
+tools=$(realpath -m "${PYRALOG_TARGET:?is not set; run \`make abci\`}/abci")
 export CGO_ENABLED=0 PYTHONDONTWRITEBYTECODE=1
 
 # install_program PACKAGE VERSION: installs a program of CometBFT, unless it exists.

@@ -4,7 +4,7 @@
 set -euo pipefail
 
 scripts=$(cd "$(dirname "$0")" && pwd)
-target=${CARGO_TARGET_DIR:?set by the Makefile}
+target=${PYRALOG_TARGET:?set by with-build}
 tools=$target/etcd
 etcd_version=v3.7.4
 pgx_version=v5.13.0
@@ -114,9 +114,9 @@ measure() {
 }
 
 printf '\n== Building the servers (optimized: the first time takes half an hour) and etcd\n'
-cargo build --locked --release -p pyralog
+scripts/cargo build --locked --release -p pyralog
 pyralog=$target/release/pyralog
-key_value=$(cargo build --locked --release -p pyralog-raft --bench key_value --message-format json-render-diagnostics |
+key_value=$(scripts/cargo build --locked --release -p pyralog-raft --bench key_value --message-format json-render-diagnostics |
   sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
 build_tools
 

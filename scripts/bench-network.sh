@@ -9,7 +9,7 @@
 set -euo pipefail
 
 scripts=$(dirname "$0")
-target=${CARGO_TARGET_DIR:?set by the Makefile}
+target=${PYRALOG_TARGET:?set by with-build}
 bin=${PYRALOG_BENCH_BIN:-$target/release}
 tools=$target/cometbft
 version=v0.38.26
@@ -93,7 +93,7 @@ run_pyralog() {
 
 if [ -z "${PYRALOG_BENCH_BIN-}" ]; then
   say 'Building the node (optimized: the first time takes half an hour)'
-  cargo build --locked --profile bench -p pyralog-node -p pyralog-testnet
+  scripts/cargo build --locked --profile bench -p pyralog-node -p pyralog-testnet
 fi
 if command -v go >/dev/null; then
   say 'Building CometBFT and the Cosmos SDK application (the first time takes minutes)'

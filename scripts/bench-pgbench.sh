@@ -9,8 +9,8 @@ set -euo pipefail
 
 seconds=${1:-10}
 rounds=5
-bin=${PYRALOG_BENCH_BIN:-${CARGO_TARGET_DIR:?set by the Makefile}/release}
-[[ -n ${PYRALOG_BENCH_BIN-} ]] || cargo build --locked --profile bench -p pyralog
+bin=${PYRALOG_BENCH_BIN:-${PYRALOG_TARGET:?set by with-build}/release}
+[[ -n ${PYRALOG_BENCH_BIN-} ]] || scripts/cargo build --locked --profile bench -p pyralog
 
 base=$(mktemp -d)
 ours=(-h 127.0.253.1 -p 25432 -U postgres pyralog)

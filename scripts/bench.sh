@@ -3,17 +3,17 @@
 # writes their results as one table to the target directory.
 set -euo pipefail
 
-table=${CARGO_TARGET_DIR:?set by the Makefile}/bench-table.md
+table=${PYRALOG_TARGET:?set by with-build}/bench-table.md
 rows=$(mktemp)
 trap 'rm -f "$rows"' EXIT
 
 printf '\n== Building the benchmarks (optimized: the first time takes minutes)\n'
-cargo bench --locked --workspace --bench ratios --no-run
+scripts/cargo bench --locked --workspace --bench ratios --no-run
 printf '\n== Measuring (a quarter of an hour, and 6 GB of memory for the longest proofs; close other programs)\n'
-PYRALOG_BENCH_ROWS=$rows cargo bench --locked --workspace --bench ratios --quiet
+PYRALOG_BENCH_ROWS=$rows scripts/cargo bench --locked --workspace --bench ratios --quiet
 
 printf '\n== Comparing our STARKs with Plonky3 (the first build takes a minute or two)\n'
-(cd zk/plonky3 && PYRALOG_BENCH_ROWS=$rows cargo run --locked --release --quiet)
+(cd zk/plonky3 && PYRALOG_BENCH_ROWS=$rows ../../scripts/cargo run --locked --release --quiet)
 
 {
   printf '| what | ours | reference | ratio | range | floor | goal |\n'
@@ -26,13 +26,13 @@ printf '\nRatio: our speed ÷ speed of the reference, median of alternating roun
 printf 'The table is in %s\n' "$table"
 
 printf '\n== Simulating the time to finality\n'
-cargo build --locked --quiet --profile bench -p pyralog-testnet
-"$(dirname "$0")/finality-latency.sh" "$CARGO_TARGET_DIR/release/pyralog-testnet"
+scripts/cargo build --locked --quiet --profile bench -p pyralog-testnet
+"$(dirname "$0")/finality-latency.sh" "$PYRALOG_TARGET/release/pyralog-testnet"
 
 printf '\n== Measuring finality and throughput of four nodes, compared with the hardware limit\n'
-PYRALOG_MEASURE=1 cargo test --locked --quiet --profile bench -p pyralog-node --lib several_nodes_are_measured -- --nocapture |
+PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-node --lib several_nodes_are_measured -- --nocapture |
   grep -E '^(finality|throughput)'
 
 printf '\n== Measuring the sync of a new node, compared with executing the same blocks from disk\n'
-PYRALOG_MEASURE=1 cargo test --locked --quiet --profile bench -p pyralog-node --lib syncing_is_measured -- --nocapture |
+PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-node --lib syncing_is_measured -- --nocapture |
   grep -E '^syncing'

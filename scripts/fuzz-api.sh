@@ -6,7 +6,7 @@ set -euo pipefail
 usage='usage: fuzz-api.sh DIRECTORY_WITH_PROGRAMS SECONDS'
 programs=${1:?$usage} seconds=${2:?$usage}
 hooks=$(cd "$(dirname "$0")" && pwd)/fuzz_api_hooks.py
-venv=${CARGO_TARGET_DIR:?set by the Makefile}/schemathesis
+venv=${PYRALOG_TARGET:?set by with-build}/schemathesis
 if [ ! -x "$venv/bin/schemathesis" ]; then
   python3 -m venv "$venv"
   "$venv/bin/pip" install --quiet --disable-pip-version-check 'schemathesis==4.*'

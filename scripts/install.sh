@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs Debian packages; elsewhere prints what to install: install.sh PACKAGE...
+# Installs Debian packages, or names them if it cannot: install.sh PACKAGE...
 set -euo pipefail
 
 (($#)) || exit 0
@@ -8,7 +8,9 @@ if ! command -v apt-get >/dev/null; then
   exit 1
 fi
 echo "== Installing $*"
-as_root=()
-((EUID == 0)) || as_root=(sudo)
-"${as_root[@]}" apt-get update -qq
-DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -qq -y --no-install-recommends "$@" >/dev/null
+apt_get=(env DEBIAN_FRONTEND=noninteractive apt-get -qq)
+((EUID == 0)) || apt_get=(sudo "${apt_get[@]}")
+if ! { command -v "${apt_get[0]}" && "${apt_get[@]}" update && "${apt_get[@]}" install -y --no-install-recommends "$@"; } >/dev/null; then
+  printf 'Packages are missing. Install them as root, then try again:\n  apt-get install %s\n' "$*" >&2
+  exit 1
+fi

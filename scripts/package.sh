@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the release programs, and packages them in $CARGO_TARGET_DIR/package: a
+# Builds the release programs, and packages them in $PYRALOG_TARGET/package: a
 # tarball, a Debian package, a Containerfile that installs the tarball, a software
 # bill of materials and checksums.
 #
@@ -10,7 +10,7 @@
 set -euo pipefail
 umask 022
 
-output=${CARGO_TARGET_DIR:?set by the Makefile}/package
+output=${PYRALOG_TARGET:?set by with-build}/package
 readonly programs=(pyralog pyralog-node pyralog-signer pyralog-zk)
 readonly packages=(pyralog pyralog-node pyralog-signer pyralog-zk-cli)
 gzip_level=9 deb_compression=xz
@@ -26,7 +26,7 @@ export SOURCE_DATE_EPOCH
 # Builds in a directory of its own, because other flags would rebuild everything in the usual one. The flags keep
 # the paths of this machine out of the programs.
 build() (
-  local target=$CARGO_TARGET_DIR/dist registry rust_flags=() c_flags=()
+  local target=$PYRALOG_TARGET/dist registry rust_flags=() c_flags=()
   cargo fetch --locked
   for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do
     rust_flags+=("--remap-path-prefix=$registry=/crates")
@@ -36,14 +36,14 @@ build() (
   rust_flags+=("--remap-path-prefix=$(rustc --print sysroot)/lib/rustlib/src/rust=/rustc/$(rustc -vV | sed -n 's/^commit-hash: //p')")
   export RUSTFLAGS="${rust_flags[*]} --remap-path-prefix=$target=/target"
   export CFLAGS="${c_flags[*]} -ffile-prefix-map=$target=/target"
-  export CXXFLAGS=$CFLAGS ROCKSDB_LIB_DIR=$target/$(basename "${ROCKSDB_LIB_DIR:?set by the Makefile}")
+  export CXXFLAGS=$CFLAGS ROCKSDB_LIB_DIR=$target/$(basename "${ROCKSDB_LIB_DIR:?set by with-build}")
   scripts/rocksdb.sh "$ROCKSDB_LIB_DIR"
-  cargo build --locked --release --target-dir "$target" "${packages[@]/#/--package=}"
+  scripts/cargo build --locked --release --target-dir "$target" "${packages[@]/#/--package=}"
 )
 if [[ -z ${PYRALOG_PROGRAMS:-} ]]; then
   printf '\n== Building the release programs (optimized: the first time takes over an hour of one core)\n'
   build
-  PYRALOG_PROGRAMS=$CARGO_TARGET_DIR/dist/release
+  PYRALOG_PROGRAMS=$PYRALOG_TARGET/dist/release
 fi
 
 version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)

@@ -7,9 +7,9 @@ trap 'rm -rf "$work"' EXIT
 commit=$(git rev-parse HEAD)
 
 for build in first second-build; do
-  git clone --quiet --no-checkout . "$work/$build/source"
-  git -C "$work/$build/source" checkout --quiet "$commit"
-  env -u PYRALOG_CONSOLE_VERIFIER CARGO_TARGET_DIR="$work/$build/target" make -C "$work/$build/source" package
+  git clone --quiet --no-checkout . "$work/$build-source"
+  git -C "$work/$build-source" checkout --quiet "$commit"
+  env PYRALOG_CACHE="$work/$build" make -C "$work/$build-source" package
 done
 
 printf '\n== Comparing two builds of %s\n' "$commit"

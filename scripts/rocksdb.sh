@@ -21,10 +21,9 @@ source_of() { # source_of CRATE: the folder of the version in Cargo.lock
   version=$(sed -n "/^name = \"$1\"\$/{n;s/^version = \"\(.*\)\"/\1/p}" Cargo.lock)
   echo "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$1-$version"
 }
-[[ -d $(source_of librocksdb-sys) ]] || cargo fetch --locked
+[[ -d $(source_of librocksdb-sys) ]] || cargo fetch --locked --quiet
 rocksdb=$(source_of librocksdb-sys)
 
-echo "== Compiling RocksDB (once, about ten minutes of one core)"
 build=$(mktemp -d)
 trap 'rm -rf "$build"' EXIT
 
@@ -44,8 +43,14 @@ flags=(
 free_kib=$(awk '/^MemAvailable/ { print $2 }' /proc/meminfo)
 jobs=$((free_kib / kib_per_job))
 jobs=$((jobs < 1 ? 1 : jobs > $(nproc) ? $(nproc) : jobs))
-printf '%s\n' "$build"/*.cc | xargs -P "$jobs" -I{} "${CXX:-c++}" "${flags[@]}" -c {} -o {}.o
+units=("$build"/*.cc) compiled_count=0
+# shellcheck disable=SC2016 # The inner shell expands them.
+printf '%s\n' "${units[@]}" |
+  xargs -P "$jobs" -I{} sh -c '"$@" -c "$0" -o "$0.o" && echo' {} "${CXX:-c++}" "${flags[@]}" |
+  while read -r; do echo "    Compiled $((++compiled_count)) of ${#units[@]} units"; done
 
 mkdir -p "$folder"
 ar crsD "$build/librocksdb.a" "$build"/*.o
-mv "$build/librocksdb.a" "$folder/librocksdb.a"
+# The last step is a rename, so that an interrupted copy does not count as the library.
+mv "$build/librocksdb.a" "$folder/incomplete"
+mv "$folder/incomplete" "$folder/librocksdb.a"

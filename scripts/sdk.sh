@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the client libraries: sdk.sh BIN_DIR [unit|network|browser|console|all]...
+# Tests the client libraries: scripts/with-build scripts/sdk.sh BIN_DIR [unit|network|browser|console|all]...
 #
 #   unit      generated code, formatting, types, test vectors; needs no programs
 #   network   Node and Python against real nodes and a malicious proxy, and the code of the guide
@@ -15,7 +15,7 @@ export PYRALOG_BIN PYRALOG_SOURCE PYTHONDONTWRITEBYTECODE=1
 suites=("${@:2}")
 [[ ${suites[*]:-all} != all ]] || suites=(unit network browser console)
 
-work=${CARGO_TARGET_DIR:-$HOME/.cache/pyralog}/sdk
+work=${PYRALOG_TARGET:?set by with-build}/sdk
 mkdir -p "$work"
 cd "$work"
 rm -rf typescript python tests examples screenshots

@@ -1,45 +1,58 @@
 #!/usr/bin/env bash
-# Runs the tests of the workspace in two groups at the same time.
+# Runs a tier of tests. Continues after a failure, and reports all failures at the end.
 #
-# Multi-process and network tests wait for timers half of the time. The long deterministic tests use that idle
-# time: they run in the background at the lowest priority, and their output is printed at the end.
+#   test.sh short [SHARE]   lints and the short tier; then SHARE, such as 3/16, of the long tier
+#   test.sh long [SHARE]    the long tier, or a share of it
 set -euo pipefail
 
-# Prints the group of a crate. List a crate here only if its tests have no timeouts: they may get no CPU for minutes.
-group_of() {
-  case ${1#pyralog-} in
-    chain | forks | primitives | sequencer | setup | sim | sql | tree | world | zk) echo background ;;
-    *) echo foreground ;;
-  esac
-}
-
-# Cargo calls `test.sh --runner GROUP BINARY...` for each test binary. Selecting the crates with `--package`
-# instead would change the features of the dependencies, and compile them again.
-if [[ ${1-} == --runner ]]; then
-  [[ $(group_of "${CARGO_PKG_NAME:?set by cargo}") != "$2" ]] || exec "${@:3}"
-  exit
+tier=$1 share=${2-}
+if [[ -n $share ]] && ! { [[ $share =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] && ((BASH_REMATCH[1] <= BASH_REMATCH[2])); }; then
+  echo "error: SHARE='$share' is not a share; write 3/16 for the third of 16" >&2
+  exit 2
 fi
 
-script=$(realpath "$0")
-exec_group() { # exec_group GROUP [PREFIX...]
-  exec "${@:2}" cargo test --locked --workspace --config "target.'cfg(all())'.runner = ['$script', '--runner', '$1']"
+status=0
+phase() { scripts/phase.sh "$@" || status=1; }
+
+# Fails if `make run` or `make t` would compile another variant of something that the tests have just compiled.
+check_build_is_shared() {
+  local log
+  log=$(
+    exec 2>&1
+    export CARGO_TERM_COLOR=never
+    scripts/programs.sh pyralog-node pyralog &&
+      scripts/crate.sh test lock '' --no-run &&
+      scripts/crate.sh test sql queries --no-run
+  ) && ! grep -q ' Compiling [^ ]* v' <<<"$log" && return
+  echo "$log"
+  return 1
+}
+export -f check_build_is_shared
+
+# Prints the packages whose documentation has Rust code. Rustdoc needs seconds to find that a crate has none.
+packages_with_doctests() {
+  local file
+  grep -rE --include='*.rs' '^\s*//[/!] *(```|~~~)' "$PYRALOG_TARGET/source" |
+    awk -F : 'count[$1]++ % 2 == 0 && $1 ~ /\/src\// && !/```(text|json|sql|console|toml|sh)$/ { print $1 }' |
+    cat - <(grep -rlE --include='*.rs' '^\s*#!?\[doc = include_str' "$PYRALOG_TARGET/source") |
+    while read -r file; do sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q}' "${file%/src/*}/Cargo.toml"; done | sort -u
 }
 
-lowest_priority=(chrt --idle 0)
-"${lowest_priority[@]}" true 2>/dev/null || lowest_priority=(nice -n 19)
+scripts/console-verifier.sh "$PYRALOG_CONSOLE_VERIFIER" --required
+rm -f target/nextest/*/junit.xml
+scripts/phase.sh "Compiling programs and tests" scripts/cargo build --locked --workspace --bins --tests --keep-going
 
-log=$(mktemp)
-exec_group background "${lowest_priority[@]}" </dev/null >"$log" 2>&1 &
-background=$!
-finish() {
-  # Cargo does not pass a signal on to the running test binary.
-  if [[ -n $(jobs -pr) ]]; then pkill -P "$background" || kill "$background" || true; fi
-  printf '\n== Output of the background group\n'
-  cat "$log"
-  rm -f "$log"
-}
-trap finish EXIT
-
-(exec_group foreground)
-printf '\n== Waiting for the background group\n'
-wait "$background"
+if [[ $tier == short ]]; then
+  phase "Checking that make run and make t compile nothing" bash -c check_build_is_shared
+  phase "Running the short tier" scripts/nextest.sh --workspace --tests --
+  mapfile -t packages < <(packages_with_doctests)
+  phase "Running doctests" scripts/cargo test --locked --doc --no-fail-fast -p pyralog-deps "${packages[@]/#/--package=}"
+  scripts/lint.sh rustfmt clippy || status=1
+fi
+if [[ $tier == long || -n $share ]]; then
+  PYRALOG_TEST_SCALE=${PYRALOG_TEST_SCALE:-1} phase "Running the long tier${share:+, share $share}" \
+    scripts/nextest.sh --workspace --tests -- --profile long --partition "slice:${share:-1/1}"
+  # Rustdoc belongs to the first share.
+  [[ ${share:-1/1} != 1/* ]] || scripts/lint.sh rustdoc || status=1
+fi
+exec scripts/test-report.py "$status"

@@ -12,6 +12,6 @@ if [[ ! -e $cache/python ]]; then
     python3 -m venv "$cache/python"
 fi
 "$cache/python/bin/pip" install --quiet --disable-pip-version-check duckdb==2.0.1
-TPCH_SCALE=$scale TPCH_EXPORT=$home cargo bench --locked -p pyralog-session --bench tpch |
+TPCH_SCALE=$scale TPCH_EXPORT=$home scripts/cargo bench --locked -p pyralog-session --bench tpch |
     tee "$home/times"
 "$cache/python/bin/python" "$(dirname "$0")/tpch.py" "$home" "$home/times"

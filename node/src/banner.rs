@@ -12,6 +12,13 @@ use pyralog_swarm::PeerAddress;
 use crate::database;
 use crate::development;
 
+/// Build profile, which explains the speed that the operator sees.
+const PROFILE: &str = if cfg!(debug_assertions) {
+    "dev profile (`make install` builds the faster release profile)"
+} else {
+    "release profile"
+};
+
 /// Information about a starting node for its operator.
 pub(crate) struct Banner<'a> {
     pub(crate) genesis: &'a Genesis,
@@ -40,7 +47,7 @@ pub(crate) struct Banner<'a> {
 impl Banner<'_> {
     /// Formats the banner: a name and a value on each line.
     pub(crate) fn text(&self) -> String {
-        let mut text = format!("Pyralog {}\n\n", env!("CARGO_PKG_VERSION"));
+        let mut text = format!("Pyralog {}, {PROFILE}\n\n", env!("CARGO_PKG_VERSION"));
         let chain = format!("{} ({})", self.genesis.chain_id(), self.consensus);
         let role = match self.validator {
             Some(address) => format!("validator {address}"),

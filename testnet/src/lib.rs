@@ -18,9 +18,7 @@
 //!   fails. The processes of a [`Net`] run until the network is stopped.
 //! - All random choices come from a [`TestRng`], and each failure shows its seed.
 //!
-//! The tested programs are those beside the running test ([`program_path`]). `cargo test
-//! --workspace` builds them, because their packages have integration tests. With `-p
-//! pyralog-testnet` alone, build them first: `cargo build -p pyralog-node`.
+//! The tested programs are those beside the running test ([`program_path`]). `make t` builds them first.
 
 mod account;
 mod binary;

@@ -5,16 +5,20 @@
 //! lines. The blocks of a page share one shell. `<!-- run on=bob with=FILE,FILE -->`
 //! continues on another machine: a directory with its own home and its own loopback
 //! address, to which the files of the machine before are copied. With `own-addresses`, the page
-//! chooses the addresses of its nodes. `PYRALOG_PAGE=create.md` runs
-//! only that page. A page with `<!-- on demand -->` runs only then.
+//! chooses the addresses of its nodes.
+//!
+//! Each page is a test with the name of its file. One with `<!-- on demand -->` is an ignored test.
+//!
+//! Pages use fixed ports, so each gets a network namespace. Where the system forbids that, they run one at a time.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use std::fmt::Write;
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Command, ExitCode, Stdio};
 
+use libtest_mimic::{Arguments, Failed, Trial};
 use pyralog_testnet::program_path;
 
 /// Begins the comment before a block that is run.
@@ -24,13 +28,25 @@ const SEPARATOR: &str = "\u{1e}";
 /// Wildcard in the expected output.
 const ANY: &str = "…";
 /// Time limit for the commands of a page, in seconds.
-const SECONDS_MAX: &str = "180";
+const SECONDS_MAX: &str = "400";
 /// Marks a page that takes too long for every run.
 const ON_DEMAND: &str = "<!-- on demand -->";
 /// Time limit for such a page, in seconds.
 const ON_DEMAND_SECONDS_MAX: &str = "3600";
 
-/// Shell function that continues on another machine.
+/// Prefix that runs a command in a new network namespace. It needs no privileges.
+const IN_NAMESPACE: [&str; 8] = [
+    "unshare",
+    "--map-current-user",
+    "--keep-caps",
+    "--net",
+    "sh",
+    "-c",
+    r#"ip link set lo up && exec "$@""#,
+    "sh",
+];
+
+/// Shell function that continues on another machine. `pyralog-testnet` never chooses its subnet.
 const PROLOGUE: &str = r#"exec 2>&1
 machine() { # NAME NUMBER FILE...
   local before=$PWD name=$1 number=$2 file
@@ -38,9 +54,9 @@ machine() { # NAME NUMBER FILE...
   mkdir -p "$MACHINES/$name" && cd "$MACHINES/$name" || exit 1
   for file in "$@"; do cp -r "$before/$file" . || exit 1; done
   export PYRALOG_HOME=$PWD/.pyralog
-  export PYRALOG_P2P__LISTEN=127.0.$SUBNET.$number:26656
-  export PYRALOG_RPC__LISTEN=127.0.$SUBNET.$number:26657
-  export PYRALOG_METRICS__LISTEN=127.0.$SUBNET.$number:26660
+  export PYRALOG_P2P__LISTEN=127.0.255.$number:26656
+  export PYRALOG_RPC__LISTEN=127.0.255.$number:26657
+  export PYRALOG_METRICS__LISTEN=127.0.255.$number:26660
 }
 "#;
 
@@ -109,8 +125,8 @@ impl Guide {
         }
     }
 
-    /// Runs the commands and returns their differences from the expected output.
-    fn run(&self, subnet: usize) -> Vec<String> {
+    /// Runs the commands and fails with all their differences from the expected output.
+    fn run(&self) -> Result<(), Failed> {
         let directory = tempfile::tempdir().unwrap();
         let programs = program_path("pyralog").parent().unwrap().to_owned();
         for program in ["pyralog-node", "pyralog-testnet", "pyralog-zk"] {
@@ -122,12 +138,20 @@ impl Guide {
         } else {
             SECONDS_MAX
         };
-        let output = Command::new("timeout")
-            .args(["--kill-after=5", seconds_max, "bash", "-c", &self.script])
+        let mut command = Command::new("timeout");
+        command.args(["--kill-after=5", seconds_max]);
+        let host_ports = File::open(&programs)?;
+        // Pages on demand download packages.
+        if !self.is_on_demand && can_create_namespace() {
+            command.args(IN_NAMESPACE);
+        } else {
+            host_ports.lock()?;
+        }
+        let output = command
+            .args(["bash", "-c", &self.script])
             .current_dir(directory.path())
             .env("PATH", format!("{}:{path}", programs.display()))
             .env("MACHINES", directory.path())
-            .env("SUBNET", subnet.to_string())
             .env("PYRALOG_SOURCE", repository())
             .env("PYRALOG_P2P__ALLOW_PRIVATE_ADDRESSES", "true")
             .env_remove("PYRALOG_NODE")
@@ -143,8 +167,19 @@ impl Guide {
             (!is_as_expected(&step.expected, &lines))
                 .then(|| format!("$ {command}\nprinted\n{found}\ninstead of\n{expected}\n"))
         };
-        self.steps.iter().filter_map(compare).collect()
+        let differences: Vec<String> = self.steps.iter().filter_map(compare).collect();
+        if differences.is_empty() {
+            Ok(())
+        } else {
+            Err(differences.join("\n").into())
+        }
     }
+}
+
+fn can_create_namespace() -> bool {
+    let [program, arguments @ ..] = IN_NAMESPACE;
+    let output = Command::new(program).args(arguments).arg("true").output();
+    output.is_ok_and(|output| output.status.success())
 }
 
 /// Compares lines with the expected ones.
@@ -178,8 +213,7 @@ fn matches(pattern: &str, text: &str) -> bool {
 }
 
 fn repository() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    root.canonicalize().unwrap()
+    fs::canonicalize("..").unwrap()
 }
 
 /// Returns the README and all pages of the book.
@@ -200,33 +234,30 @@ fn pages() -> Vec<PathBuf> {
     pages
 }
 
-#[test]
-fn commands_of_readme_and_guides_print_what_the_pages_show() {
-    let mut failures = String::new();
-    let only = std::env::var("PYRALOG_PAGE").ok();
-    let (mut guides, mut commands) = (0, 0);
+fn main() -> ExitCode {
+    let (mut trials, mut command_count) = (Vec::new(), 0);
     for page in pages() {
         let guide = Guide::parse(&fs::read_to_string(&page).unwrap());
-        let is_selected = only
-            .as_ref()
-            .map_or(!guide.is_on_demand, |name| page.ends_with(name));
-        if guide.steps.is_empty() || !is_selected {
+        if guide.steps.is_empty() {
             continue;
         }
-        guides += 1;
-        commands += guide.steps.len();
-        for failure in guide.run(usize::try_from(std::process::id()).unwrap() % 100 + 100) {
-            writeln!(failures, "{}:\n{failure}", page.display()).unwrap();
-        }
+        command_count += guide.steps.len();
+        let name = page.strip_prefix(repository()).unwrap().to_str().unwrap();
+        let is_ignored = guide.is_on_demand;
+        trials.push(Trial::test(name, move || guide.run()).with_ignored_flag(is_ignored));
     }
-    assert!(failures.is_empty(), "{failures}");
     assert!(
-        guides >= 5 && commands >= 50 || only.is_some() && guides > 0,
-        "only {commands} commands on {guides} pages"
+        trials.len() >= 5 && command_count >= 50,
+        "only {command_count} commands on {} pages",
+        trials.len()
     );
+    trials.push(Trial::test("wildcards_match_any_text_and_lines", || {
+        wildcards_match_any_text_and_lines();
+        Ok(())
+    }));
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-#[test]
 fn wildcards_match_any_text_and_lines() {
     let expect = |pattern: &[&str], found: &[&str]| {
         let pattern: Vec<String> = pattern.iter().map(|&line| line.to_owned()).collect();

@@ -34,13 +34,13 @@ fn check_programs(directory: &Path) {
 
 #[test]
 fn packages_contain_programs_that_run() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let root = fs::canonicalize("..").unwrap();
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let mut package = Command::new(root.join("scripts/package.sh"));
     package
         .current_dir(root)
-        .env("CARGO_TARGET_DIR", directory)
+        .env("PYRALOG_TARGET", directory)
         .env(
             "PYRALOG_PROGRAMS",
             program_path("pyralog").parent().unwrap(),

@@ -7,7 +7,7 @@
 //! After a change to the API, write the page again:
 //!
 //! ```text
-//! UPDATE_REFERENCE=1 cargo test -p pyralog-testnet --test rpc_reference
+//! UPDATE_REFERENCE=1 make t P=testnet T=rpc_reference
 //! ```
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
@@ -87,14 +87,14 @@ const TIMEOUT: DurationMs = DurationMs::new(30_000);
 #[tokio::test]
 async fn rpc_reference_matches_the_node() {
     with_test_timeout(async {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE);
-        let page = fs::read_to_string(&path).unwrap();
+        let path = Path::new(PAGE);
+        let page = fs::read_to_string(path).unwrap();
         let marker = page.find(MARKER).unwrap();
         let line_end = marker + page[marker..].find('\n').unwrap() + 1;
         let (by_hand, generated) = page.split_at(line_end);
         let expected = Reference::start().await.render().await;
         if std::env::var_os("UPDATE_REFERENCE").is_some() {
-            fs::write(&path, format!("{by_hand}{expected}")).unwrap();
+            fs::write(path, format!("{by_hand}{expected}")).unwrap();
             return;
         }
         let lines = generated.lines().zip(expected.lines());

@@ -27,7 +27,7 @@ mod workspace;
 
 pub use rules::{
     clippy_bans, direction, links, lints, machine_paths, module_docs, orphans, public_integers,
-    versions,
+    shared_build, versions,
 };
 pub use tree::Tree;
 pub use violation::Violation;

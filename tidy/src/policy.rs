@@ -42,6 +42,7 @@ pub(crate) enum Component {
     Testnet,
     /// Support for tests and benches; any crate may use it there.
     TestSupport,
+    /// Tools of the repository itself; no crate may use them.
     Tidy,
     /// Fuzz targets for all decoders of a node.
     Fuzz,
@@ -157,6 +158,8 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("cli/*", Cli, &[Genesis]),
     ("testnet", Testnet, TESTNET_DEPENDENCIES),
     ("testnet/crashes", TestSupport, &[]),
+    ("testnet/deps", Tidy, &[]),
+    ("testnet/harness", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
     ("testnet/measure", TestSupport, &[]),
     ("testnet/proxy", TestSupport, &[]),

@@ -8,4 +8,5 @@ pub mod machine_paths;
 pub mod module_docs;
 pub mod orphans;
 pub mod public_integers;
+pub mod shared_build;
 pub mod versions;

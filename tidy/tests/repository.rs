@@ -5,12 +5,11 @@ use std::sync::LazyLock;
 
 use pyralog_tidy::{
     Tree, Violation, clippy_bans, direction, links, lints, machine_paths, module_docs, orphans,
-    public_integers, versions,
+    public_integers, shared_build, versions,
 };
 
 static REPOSITORY: LazyLock<Tree> = LazyLock::new(|| {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    Tree::read(&root).expect("the repository around this crate is readable")
+    Tree::read(Path::new("..")).expect("the repository around this crate is readable")
 });
 
 fn assert_kept(rule: fn(&Tree) -> Vec<Violation>) {
@@ -28,6 +27,11 @@ fn dependencies_follow_the_policy() {
 #[test]
 fn dependencies_have_one_version() {
     assert_kept(versions::check);
+}
+
+#[test]
+fn all_selections_and_checkouts_share_one_build() {
+    assert_kept(shared_build::check);
 }
 
 #[test]

@@ -140,7 +140,7 @@ fn tree_root() -> TreeDigest {
 
 #[test]
 fn formats_and_hashes_match_golden_file() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.json");
+    let path = "testdata/golden.json";
     let golden = golden();
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
         let text = serde_json::to_string_pretty(&golden).unwrap();

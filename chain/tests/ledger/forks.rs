@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{ActionError, Application, CheckError, Ledger, StateReader};
 use pyralog_genesis::{Genesis, Parameters};
+use pyralog_harness::{scale, scaled};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::transaction::Transaction;
@@ -259,7 +260,9 @@ impl Run {
 fn ledger_matches_model_over_forks_and_reorganizations() {
     let mut all = Counts::default();
     let mut seed = 0;
-    while all.actions < 1_000_000 || all.forks < 1000 || all.reorganizations < 1000 {
+    let count_min = scaled(200, 1000);
+    while all.actions < 1000 * count_min || all.forks < count_min || all.reorganizations < count_min
+    {
         // Some runs have memory for everything, some for hardly two blocks.
         let memory_max = [1 << 40, 1_800_000][usize::try_from(seed).unwrap() % 2];
         let mut run = Run::new(seed, ByteCount::new(memory_max));
@@ -274,7 +277,8 @@ fn ledger_matches_model_over_forks_and_reorganizations() {
         seed += 1;
     }
     println!("{seed} chains: {all:?}");
-    assert!(all.left_out > 1000 && all.recomputed > 20 && all.full > 0 && all.dropped > 20);
+    assert!(all.left_out > 1000 && all.full > 0);
+    assert!(all.recomputed.min(all.dropped) > if scale() == 0 { 0 } else { 20 });
     let unreachable = ["journal_full"];
     // The later errors need a membership.
     for error in ActionError::ALL

@@ -14,7 +14,7 @@ use pyralog_timestamp::{
 };
 
 fn read(name: &str) -> Vec<u8> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata");
+    let directory = Path::new("testdata");
     fs::read(directory.join(name)).unwrap()
 }
 

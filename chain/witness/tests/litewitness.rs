@@ -1,6 +1,6 @@
 //! Submissions to a real witness: `litewitness` of `filippo.io/torchwood`.
 //!
-//! Run with `cargo test -p pyralog-witness -- --ignored`, after `go install
+//! Run with `make t P=witness FLAGS=--run-ignored=only`, after `go install
 //! filippo.io/torchwood/cmd/{litewitness,witnessctl}@v0.6.1`. The test writes the proof and the key
 //! in `testdata` again.
 
@@ -8,7 +8,6 @@
 
 use std::fs;
 use std::io::Write;
-use std::net::TcpListener;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -33,9 +32,7 @@ fn key() -> LogSigningKey {
 }
 
 fn testdata(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("testdata")
-        .join(name)
+    Path::new("testdata").join(name)
 }
 
 fn verify(file: &[u8], witness: &str, number: u64) {
@@ -116,10 +113,7 @@ impl Witness {
         );
         let add_key = format!("add-key -db db -origin {name} -key {log}");
         run(&mut command("witnessctl", &add_key), "");
-        let address = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
+        let address = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
         let server = Process::start(&mut command(
             "litewitness",
             &format!(

@@ -1,11 +1,9 @@
 //! Members of a cluster as processes: one is killed, the others go on.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -34,19 +32,11 @@ struct ProxiedNetwork {
     runtime: Runtime,
 }
 
-/// Returns addresses with different ports that nobody uses.
+/// Returns addresses with different ports that no other test gets.
 pub(crate) fn unused_addresses(count: usize) -> Vec<SocketAddr> {
-    // The system may choose a port again until the process of another test has bound it.
-    static CHOSEN: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
-    let choose = || {
-        TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap()
-    };
-    let addresses = std::iter::repeat_with(choose);
-    let new = addresses.filter(|address| CHOSEN.lock().unwrap().insert(*address));
-    new.take(count).collect()
+    (0..count)
+        .map(|_| SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port())))
+        .collect()
 }
 
 /// Returns the settings of a client of the member with this port.

@@ -1,12 +1,13 @@
 //! Three sites write through partitions and crashes, and converge. The first is a Raft cluster.
 //!
-//! `PYRALOG_SECONDS` sets the duration of the writes. `make gossip` runs the test for an hour.
+//! `make gossip` runs the test for an hour.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use pyralog_harness::scaled;
 use pyralog_proxy::Proxies;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
@@ -17,7 +18,6 @@ use tokio_postgres::{Client, NoTls};
 use crate::cluster::{Cluster, TIMEOUT, client_config, run_sql, unused_addresses};
 use crate::gossip::{Process, url, wait_until};
 
-const SECONDS: u64 = 15;
 /// Site of each server. The first three are the members of the cluster.
 const SITES: [usize; 5] = [0, 0, 0, 1, 2];
 /// Pause of a client between two transactions.
@@ -263,20 +263,23 @@ impl History {
     }
 }
 
-/// Writes to the servers of a site until a deadline.
+/// Writes to the servers of a site until `end`, or longer if none has acknowledged a write.
 async fn run_client(site: usize, ports: Vec<u16>, end: Instant, mut rng: ChaCha8Rng) -> History {
     let (start, mut history) = (Instant::now(), History::default());
-    for port in ports
-        .into_iter()
-        .cycle()
-        .take_while(|_| Instant::now() < end)
-    {
+    let must_continue = |history: &History| {
+        let now = Instant::now();
+        now < end || now < end + TIMEOUT && history.acknowledged == 0
+    };
+    for port in ports.into_iter().cycle() {
+        if !must_continue(&history) {
+            break;
+        }
         sleep(PAUSE).await;
         let Ok((client, socket)) = client_config(port).connect(NoTls).await else {
             continue;
         };
         tokio::spawn(socket);
-        while Instant::now() < end {
+        while must_continue(&history) {
             sleep(PAUSE).await;
             let number = i64::try_from(start.elapsed().as_millis() * 3 + site as u128).unwrap();
             let write = timeout(TIMEOUT, history.write(&client, site, number, &mut rng));
@@ -349,7 +352,7 @@ fn check(network: &Network, histories: &[History]) {
 
 #[test]
 fn sites_converge_after_partitions_and_crashes() {
-    let seconds = std::env::var("PYRALOG_SECONDS").map_or(SECONDS, |text| text.parse().unwrap());
+    let seconds = scaled(15, 30);
     let seed = getrandom::u64().unwrap();
     println!("seed {seed}");
     let mut rng = ChaCha8Rng::seed_from_u64(seed);

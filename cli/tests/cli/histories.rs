@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use pyralog_harness::{scale, scaled};
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
@@ -29,8 +30,6 @@ const KEY_MAX: u32 = 10;
 const CLIENT_COUNT: u32 = 6;
 /// Number of transactions that each client commits, however slow the machine is.
 const COMMIT_COUNT_MIN: usize = 10;
-/// Duration of the load, unless `PYRALOG_SECONDS` sets another one.
-const SECONDS: u64 = 12;
 
 /// Transaction with the times of its start and of the answer to its commit.
 struct Timed {
@@ -337,12 +336,11 @@ fn histories_are_strictly_serializable_under_faults() {
     cluster.sql(0, lists);
     cluster.sql(0, "CREATE TABLE entry (id int PRIMARY KEY, k int NOT NULL)");
     cluster.sql(0, "CREATE INDEX ON entry (k)");
-    let has_pgbench = std::env::var_os("PYRALOG_PGBENCH").is_some();
+    let has_pgbench = scale() > 1;
     if has_pgbench {
         pgbench(cluster.ports[0], &["--initialize"]);
     }
-    let seconds = std::env::var("PYRALOG_SECONDS").ok();
-    let seconds = seconds.map_or(SECONDS, |seconds| seconds.parse().unwrap());
+    let seconds = scaled(12, 30);
     let end = Instant::now() + Duration::from_secs(seconds);
     let runtime = Runtime::new().unwrap();
     let next_value = Arc::new(AtomicU32::new(1));

@@ -84,7 +84,7 @@ impl Shell {
         self.program("pyralog", args)
     }
 
-    /// Like [`Self::command`], for any program of the workspace, which `cargo test --workspace` builds.
+    /// Like [`Self::command`], for any program of the workspace.
     pub(crate) fn program(&self, name: &str, args: &[&str]) -> Command {
         let mut command =
             Command::new(PathBuf::from(env!("CARGO_BIN_EXE_pyralog")).with_file_name(name));

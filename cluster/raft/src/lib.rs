@@ -34,8 +34,8 @@
 //! position is not stored; groups with [`ElectionTiming::Normal`] share one timer. Every format on the
 //! disk and between members is our own.
 //!
-//! The simulation in `src/simulation.rs` checks the invariants: `PYRALOG_SEEDS=10000 cargo test -p
-//! pyralog-raft invariants`.
+//! The simulation in `src/simulation.rs` checks the invariants:
+//! `PYRALOG_TEST_SCALE=30 make t P=raft F=simulation`.
 
 mod applier;
 mod blocking;

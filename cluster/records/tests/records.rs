@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Command, Stdio};
 
+use pyralog_harness::scaled;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot, MountainRange};
 use pyralog_primitives::{Domain, Hash, LeafIndex, TimestampMs};
@@ -318,7 +319,7 @@ fn formats_match_the_golden_vectors() {
         .iter()
         .map(|(name, hex)| format!("  \"{name}\": \"{hex}\""));
     let text = format!("{{\n{}\n}}\n", lines.collect::<Vec<_>>().join(",\n"));
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.json");
+    let path = "testdata/golden.json";
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(path, &text).unwrap();
     }
@@ -344,17 +345,15 @@ fn specification_shows_the_golden_vectors() {
     }
 }
 
-/// Returns the number of records to compare; `PYRALOG_RECORDS` overrides it.
-#[expect(clippy::disallowed_methods, reason = "tests are not pure")]
+/// Returns the number of records to compare.
 fn case_count() -> usize {
-    let asked = std::env::var("PYRALOG_RECORDS");
-    asked.map_or(300, |count| count.parse().expect("a count of records"))
+    scaled(60, 300)
 }
 
 #[test]
 fn second_implementation_agrees_on_random_records_and_proofs() {
     const LOG_LENGTH: usize = 40;
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/reference.py");
+    let script = "tests/reference.py";
     let mut python = Command::new("python3")
         .arg(script)
         .stdin(Stdio::piped())

@@ -1,7 +1,7 @@
 //! Times of the TPC-H queries.
 //!
 //! ```text
-//! TPCH_SCALE=1 cargo bench -p pyralog-session --bench tpch
+//! TPCH_SCALE=1 scripts/cargo bench -p pyralog-session --bench tpch
 //! ```
 //!
 //! With `TPCH_DIR=DIR`, the database stays in that directory, and the next run does not load it again.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_harness::scaled;
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Domain, Hash, StateRoot};
 use pyralog_tree::{Changes, MerklePath, PathEnd, StateTree};
@@ -93,7 +94,7 @@ fn apply(entries: &mut Entries, changes: &Changes) {
 
 #[test]
 fn root_matches_the_specification_after_random_updates() {
-    for seed in 0..60 {
+    for seed in 0..scaled(12, 60) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (mut tree, mut entries) = (StateTree::default(), Entries::new());
         for step in 0..40 {

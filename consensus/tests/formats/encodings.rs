@@ -16,7 +16,7 @@ fn encoded() -> Vec<(&'static str, Vec<u8>)> {
 
 #[test]
 fn encodings_match_the_golden_file() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.txt");
+    let path = "testdata/golden.txt";
     let line = |(name, bytes): (&str, Vec<u8>)| format!("{name} {}\n", encode_hex(&bytes));
     let golden: String = encoded().into_iter().map(line).collect();
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {

@@ -34,7 +34,7 @@ fn vector(file: &str, genesis: &Genesis) -> Value {
 }
 
 fn golden() -> Value {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.json");
+    let path = "testdata/golden.json";
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
@@ -44,7 +44,7 @@ fn documents_match_golden_encoding_and_hash() {
     let found = json!(DOCUMENTS.map(|(file, text)| vector(file, &parse(text))));
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
         golden["vectors"] = found.clone();
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.json");
+        let path = "testdata/golden.json";
         let text = serde_json::to_string_pretty(&golden).unwrap();
         std::fs::write(path, text + "\n").unwrap();
     }

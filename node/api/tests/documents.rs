@@ -16,9 +16,7 @@ fn committed_documents_match_the_code() {
         ("openrpc.json", openrpc_document(version)),
         ("openapi.json", openapi_document(version)),
     ] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("schemas")
-            .join(name);
+        let path = Path::new("schemas").join(name);
         let text = serde_json::to_string_pretty(&document).unwrap() + "\n";
         if std::env::var_os("UPDATE_REFERENCE").is_some() {
             fs::write(&path, &text).unwrap();

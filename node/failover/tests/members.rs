@@ -2,7 +2,6 @@
 
 #![cfg(test)]
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,17 +15,8 @@ const MAX: ByteCount = ByteCount::new(1_000);
 
 /// Returns the directories of new members.
 fn create(root: &tempfile::TempDir, count: usize) -> Vec<PathBuf> {
-    let listeners = (0..2 * count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-    let listeners: Vec<TcpListener> = listeners.collect();
-    let addresses = listeners.iter().map(|listener| {
-        let address = listener.local_addr().unwrap();
-        address.to_string()
-    });
-    let addresses: Vec<String> = addresses.collect();
-    let pairs = addresses.chunks(2);
-    let pairs: Vec<_> = pairs
-        .map(|pair| (pair[0].clone(), pair[1].clone()))
-        .collect();
+    let address = || format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+    let pairs: Vec<_> = (0..count).map(|_| (address(), address())).collect();
     MemberDir::create_all(&root.path().join("all"), &pairs).unwrap()
 }
 

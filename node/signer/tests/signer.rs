@@ -86,9 +86,8 @@ impl SignerProcess {
         ] {
             fs::write(home.path().join(name), text).unwrap();
         }
-        // No other test uses this loopback address, so the port stays free during a restart.
-        let [.., high, low] = std::process::id().to_be_bytes();
-        let (child, address) = spawn(&home, "1", SocketAddr::from(([127, 59, high, low], 0)));
+        let listen = SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port()));
+        let (child, address) = spawn(&home, "1", listen);
         let endpoint = Endpoint {
             address,
             token: Token::new(TOKEN).unwrap(),

@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn committed_schema_matches_the_code() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/api/schemas/schema.graphql");
+        let path = "api/schemas/schema.graphql";
         if std::env::var_os("UPDATE_REFERENCE").is_some() {
             fs::write(path, super::SCHEMA.sdl()).unwrap();
         }

@@ -3,6 +3,7 @@
 use curve25519_dalek::constants::{ED25519_BASEPOINT_POINT, EIGHT_TORSION};
 use curve25519_dalek::edwards::EdwardsPoint;
 use curve25519_dalek::scalar::Scalar;
+use pyralog_harness::scaled;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use sha2::{Digest, Sha512};
@@ -231,15 +232,9 @@ fn compare(seed: u64, cases_min: usize) -> (usize, usize) {
     (good, bad)
 }
 
-/// Number of cases; `PYRALOG_SIGNATURE_CASES=1000000` selects the long comparison.
 #[test]
-#[allow(
-    clippy::disallowed_methods,
-    reason = "a test may be told how long to run"
-)]
 fn single_and_batch_verification_agree_on_adversarial_cases() {
-    let asked = std::env::var("PYRALOG_SIGNATURE_CASES").ok();
-    let cases_min = asked.map_or(10_000, |text| text.parse().expect("a count of cases"));
+    let cases_min = scaled(2_000, 10_000);
     let (good, bad) = compare(215, cases_min);
     println!("{good} valid and {bad} invalid signatures; single and batch verification agree");
     assert!(

@@ -118,7 +118,7 @@ fn messages() -> [(&'static str, SignBytes); 7] {
 
 #[test]
 fn encodings_ids_and_sign_bytes_match_the_golden_file() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.json");
+    let path = "testdata/golden.json";
     let golden = golden();
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
         let text = serde_json::to_string_pretty(&golden).unwrap();

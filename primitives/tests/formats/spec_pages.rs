@@ -48,7 +48,7 @@ fn blocks(page: &str) -> Vec<(String, String)> {
 #[test]
 fn spec_pages_show_the_golden_bytes() {
     let golden = golden();
-    let pages = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/src/spec");
+    let pages = Path::new("../docs/src/spec");
     let mut shown = 0;
     for page in std::fs::read_dir(pages).unwrap() {
         let path = page.unwrap().path();

@@ -3,11 +3,16 @@
 //! All of 127.0.0.0/8 is this machine. So each node has its own address with the default
 //! ports, as on separate machines. X is derived from the name of the network, so that a
 //! network usually has the same addresses each time; if another program or network uses
-//! them, the next X is tried.
+//! them, the next X is tried. [`SubnetClaims`] keeps networks in different base directories apart.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
+use std::os::unix::fs::{MetadataExt, symlink};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use super::directory::{Lock, lock_directory, make_directory};
+use super::error::NetError;
 use super::names::NetName;
 
 /// Port for peers.
@@ -64,7 +69,7 @@ impl Subnet {
     }
 
     /// Returns the first free subnet, from the preferred one on.
-    pub(crate) fn free(
+    fn free(
         net: &NetName,
         node_count: u8,
         taken: &BTreeSet<Self>,
@@ -80,13 +85,61 @@ impl Subnet {
     }
 }
 
+/// Locked registry of the subnets of all networks of this user.
+///
+/// A claim is a symbolic link from X to the directory of a network. It holds while that
+/// directory exists, even if no node listens.
+pub(crate) struct SubnetClaims {
+    directory: PathBuf,
+    _lock: Lock,
+}
+
+impl SubnetClaims {
+    /// Locks the registry. Its path ignores `TMPDIR`, because all processes share the addresses.
+    pub(crate) async fn lock() -> Result<Self, NetError> {
+        let user = rustix::process::getuid().as_raw();
+        let directory = PathBuf::from(format!("/tmp/pyralog-subnets-{user}"));
+        make_directory(&directory)?;
+        if !fs::symlink_metadata(&directory).is_ok_and(|found| found.uid() == user) {
+            let error = io::Error::other("it belongs to another user; remove it");
+            return Err(NetError::io("use", &directory)(error));
+        }
+        Ok(Self {
+            _lock: lock_directory(&directory).await?,
+            directory,
+        })
+    }
+
+    /// Claims a free subnet. The directory `owner` must exist before the registry is dropped.
+    pub(crate) fn claim(
+        &self,
+        net: &NetName,
+        node_count: u8,
+        mut taken: BTreeSet<Subnet>,
+        owner: &Path,
+    ) -> Result<Subnet, NetError> {
+        let link = |subnet: Subnet| self.directory.join(subnet.0.to_string());
+        let all = (1..=SUBNET_COUNT).map(Subnet);
+        taken.extend(all.filter(|subnet| link(*subnet).exists()));
+        let subnet =
+            Subnet::free(net, node_count, &taken, is_free).ok_or(NetError::NoFreeAddress {
+                node_count: node_count.into(),
+            })?;
+        let path = link(subnet);
+        // Removes the link of a deleted network. If it stays, the next call fails.
+        let _ = fs::remove_file(&path);
+        symlink(owner, &path).map_err(NetError::io("create", &path))?;
+        Ok(subnet)
+    }
+}
+
 /// Returns the socket address of an IP address and a port.
 pub(crate) fn socket(ip: Ipv4Addr, port: u16) -> SocketAddr {
     SocketAddrV4::new(ip, port).into()
 }
 
 /// Reports whether a program could listen on this address now.
-pub(crate) fn is_free(address: SocketAddr) -> bool {
+fn is_free(address: SocketAddr) -> bool {
     TcpListener::bind(address).is_ok()
 }
 
@@ -128,10 +181,29 @@ mod tests {
         assert!(thirds.eq(1..=254));
     }
 
+    #[tokio::test]
+    async fn subnet_is_claimed_while_its_directory_exists() {
+        let claims = SubnetClaims::lock().await.unwrap();
+        let claim = |owner: &Path| {
+            claims
+                .claim(&name("claims"), 1, BTreeSet::new(), owner)
+                .unwrap()
+        };
+        let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let subnet = claim(first.path());
+        assert_ne!(claim(second.path()), subnet);
+        drop(first);
+        let others = (1..=SUBNET_COUNT)
+            .map(Subnet)
+            .filter(|other| *other != subnet);
+        let again = claims.claim(&name("claims"), 1, others.collect(), second.path());
+        assert_eq!(again.unwrap(), subnet);
+    }
+
     #[test]
     fn port_in_use_is_not_free() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let at = listener.local_addr().unwrap();
+        let at = socket(Ipv4Addr::LOCALHOST, pyralog_harness::reserve_port());
+        let listener = TcpListener::bind(at).unwrap();
         assert!(!is_free(at));
         drop(listener);
         assert!(is_free(at));

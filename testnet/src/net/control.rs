@@ -16,7 +16,7 @@ use super::process::{ProcessId, ProcessState};
 /// killed before it has written its data. Too high: a hanging node delays the command.
 const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 /// Timeout for the effect of a signal that a process cannot ignore.
-const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Net {

@@ -85,8 +85,7 @@ impl BaseDirectory {
 
     /// Locks the creation of networks.
     pub(crate) async fn lock(&self) -> Result<Lock, NetError> {
-        make_directory(&self.0)?;
-        lock(&self.0.join(".lock"), &self.0, LOCK_TIMEOUT).await
+        lock_directory(&self.0).await
     }
 }
 
@@ -157,6 +156,12 @@ pub(crate) fn make_directory(path: &Path) -> Result<(), NetError> {
     let mut builder = DirBuilder::new();
     builder.recursive(true).mode(0o700);
     builder.create(path).map_err(NetError::io("create", path))
+}
+
+/// Creates a directory if it is missing, and locks it.
+pub(crate) async fn lock_directory(path: &Path) -> Result<Lock, NetError> {
+    make_directory(path)?;
+    lock(&path.join(".lock"), path, LOCK_TIMEOUT).await
 }
 
 async fn lock(path: &Path, directory: &Path, patience: Duration) -> Result<Lock, NetError> {

@@ -134,7 +134,7 @@ pub enum NetError {
     /// The node program was not found.
     #[error(
         "cannot find pyralog-node beside this program or in $PATH; build it with \
-         `cargo build -p pyralog-node`, or give its path with --program"
+         `make build`, or give its path with --program"
     )]
     NoProgram,
     /// The environment does not define the directory of networks.

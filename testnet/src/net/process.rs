@@ -42,7 +42,7 @@ const VARIABLES_BYTES_MAX: u64 = 64 * 1024;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Timeout for the exit after SIGKILL. Too low: fails on a busy machine. Too high: the
 /// command appears to hang.
-const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// State of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

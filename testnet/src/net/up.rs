@@ -11,7 +11,7 @@ use pyralog_primitives::TimestampMs;
 use tokio::time::{Instant, sleep};
 
 use super::Net;
-use super::addresses::{RPC_PORT, Subnet, ZONE_PORT, is_free, socket};
+use super::addresses::{RPC_PORT, Subnet, SubnetClaims, ZONE_PORT, socket};
 use super::directory::{BaseDirectory, Lock, NetDirectory, make_directory};
 use super::error::NetError;
 use super::genesis::document;
@@ -39,8 +39,10 @@ impl Net {
         let program = select_program(options)?;
         let base = BaseDirectory::resolve(options.base.as_deref())?;
         let lock = base.lock().await?;
-        let mut beginning = PendingNet::new(prepare(options, &base, &program)?);
+        let claims = SubnetClaims::lock().await?;
+        let mut beginning = PendingNet::new(prepare(options, &base, &claims, &program)?);
         // From here on, the directory of the network exists and other commands see it.
+        drop(claims);
         drop(lock);
         beginning.start_all().await?;
         Ok(beginning.finish())
@@ -154,7 +156,12 @@ impl Drop for PendingNet {
 }
 
 /// Prepares the directory in a staging location, and renames it when it is complete.
-fn prepare(options: &Options, base: &BaseDirectory, program: &Path) -> Result<Net, NetError> {
+fn prepare(
+    options: &Options,
+    base: &BaseDirectory,
+    claims: &SubnetClaims,
+    program: &Path,
+) -> Result<Net, NetError> {
     let directory = base.net_directory(&options.name);
     if directory.path().exists() {
         return Err(NetError::Exists {
@@ -164,7 +171,7 @@ fn prepare(options: &Options, base: &BaseDirectory, program: &Path) -> Result<Ne
     }
     // Validate the arguments before anything is written.
     let program = PathBuf::from(path_to_text(program)?);
-    let subnet = free_subnet(options, base)?;
+    let subnet = claim_subnet(options, base, claims)?;
     let time = now();
     let (document, genesis) = document(
         &options.name,
@@ -294,9 +301,13 @@ pub(crate) fn create_cluster(
     created.map_err(NetError::io("create a cluster with", &program))
 }
 
-/// Returns a subnet that neither another program nor another network uses. Stopped
+/// Claims a subnet that neither another program nor another network uses. Stopped
 /// networks keep theirs, because they may be restarted.
-fn free_subnet(options: &Options, base: &BaseDirectory) -> Result<Subnet, NetError> {
+fn claim_subnet(
+    options: &Options,
+    base: &BaseDirectory,
+    claims: &SubnetClaims,
+) -> Result<Subnet, NetError> {
     let mut taken = BTreeSet::new();
     for net in base.nets()? {
         let record = Record::read(&base.net_directory(&net).record(), &net)?;
@@ -304,8 +315,8 @@ fn free_subnet(options: &Options, base: &BaseDirectory) -> Result<Subnet, NetErr
     }
     let node_count = options.node_names().len();
     let count = u8::try_from(node_count).expect("the options were checked");
-    let free = Subnet::free(&options.name, count, &taken, is_free);
-    free.ok_or(NetError::NoFreeAddress { node_count })
+    let owner = base.net_directory(&options.name);
+    claims.claim(&options.name, count, taken, owner.path())
 }
 
 /// Returns the node program of the options, or the default one.

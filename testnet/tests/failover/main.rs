@@ -16,13 +16,12 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::Step;
 use pyralog_genesis::ConsensusKind;
+use pyralog_harness::scaled;
 use pyralog_testnet::{TestRng, with_wait_timeout};
 use tokio::time::sleep;
 
 use crate::network::{FailoverNet, MEMBER_COUNT};
 
-/// Number of faults, unless `PYRALOG_KILLS` sets another one.
-const FAULT_COUNT: usize = 3;
 /// Number of validators, unless `PYRALOG_VALIDATORS` sets another one.
 const VALIDATOR_COUNT: usize = 2;
 
@@ -60,14 +59,11 @@ async fn pbft_validator_fails_over_without_double_signing() {
     fail_over_repeatedly(ConsensusKind::Pbft).await;
 }
 
-fn count_from_environment(variable: &str, default: usize) -> usize {
-    std::env::var(variable).map_or(default, |text| text.parse().unwrap())
-}
-
 async fn fail_over_repeatedly(engine: ConsensusKind) {
     let mut rng = TestRng::from_environment();
-    let validator_count = count_from_environment("PYRALOG_VALIDATORS", VALIDATOR_COUNT);
-    let fault_count = count_from_environment("PYRALOG_KILLS", FAULT_COUNT);
+    let validator_count =
+        std::env::var("PYRALOG_VALIDATORS").map_or(VALIDATOR_COUNT, |text| text.parse().unwrap());
+    let fault_count = scaled(FAULTS.len(), 5);
     let mut net = FailoverNet::start(engine, validator_count).await;
     let mut takeovers = Vec::new();
     for fault in FAULTS.into_iter().cycle().take(fault_count) {

@@ -6,7 +6,6 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::atomic::{AtomicU8, Ordering};
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_genesis::{ConsensusKind, Genesis};
@@ -52,7 +51,8 @@ struct Node {
 
 impl FailoverNet {
     pub(crate) async fn start(engine: ConsensusKind, validator_count: usize) -> Self {
-        let (ip, sandbox) = (unused_ip(), Sandbox::new());
+        let ip = pyralog_harness::reserve_subnet().address(1);
+        let sandbox = Sandbox::new();
         let document = genesis_document(engine, validator_count);
         let genesis = Genesis::parse(&document).unwrap();
         let node_count = MEMBER_COUNT + validator_count - 1;
@@ -232,13 +232,6 @@ impl FailoverNet {
             assert!(!self.process(node).stderr().contains("double-signed"));
         }
     }
-}
-
-/// Returns a loopback address that no other test uses.
-fn unused_ip() -> Ipv4Addr {
-    static NEXT: AtomicU8 = AtomicU8::new(100);
-    let [.., high, low] = std::process::id().to_be_bytes();
-    Ipv4Addr::new(127, NEXT.fetch_add(1, Ordering::Relaxed), high, low)
 }
 
 fn socket(ip: Ipv4Addr, first_port: u16, node: usize) -> SocketAddr {

@@ -6,16 +6,13 @@ use std::path::PathBuf;
 use jsonrpsee::core::ClientError;
 use pyralog_api::{PyralogClient, RpcError};
 use pyralog_genesis::ConsensusKind;
+use pyralog_harness::scaled;
 use pyralog_primitives::{DurationMs, Height};
 use pyralog_testnet::net::{Net, Options};
 use pyralog_testnet::{NodeCommand, Sandbox, eventually, with_test_timeout};
 
 use crate::nets::{ENGINES, TestNet, base, options};
 use crate::payments::{admin_client, client, pay};
-
-/// Number of times that a late node is killed while it syncs, unless
-/// `PYRALOG_LATE_KILLS` sets another one.
-const KILL_COUNT: u32 = 10;
 
 /// Deletes the chain data of a stopped node.
 fn delete_chain(test: &TestNet, node: &str) {
@@ -36,8 +33,7 @@ async fn late_node_syncs_despite_repeated_kills() {
             pay(&test.net, "validator-0", 10).await;
             let far = client(&test.net, "validator-0").node_status().await;
             let far = far.unwrap().height;
-            let kills = std::env::var("PYRALOG_LATE_KILLS").ok();
-            let kills = kills.map_or(KILL_COUNT, |kills| kills.parse().unwrap());
+            let kills = scaled::<u32>(3, 10);
             let mut reached = Height::default();
             for kill in 0..kills {
                 test.net.restart("full-0").await.unwrap();

@@ -251,7 +251,6 @@ async fn validators_join_and_leave_with_tendermint() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a minute more; the simulator and the other engine cover most of it"]
 async fn validators_join_and_leave_with_pbft() {
     with_test_timeout(run(ConsensusKind::Pbft)).await;
 }
@@ -529,10 +528,7 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
     node.cli("sql -c CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     node.cli("prove t 1 -o row.proof");
     node.cli("light verify row.proof --genesis net.toml");
-    let script = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../docs/src/verify/verify_row.py"
-    );
+    let script = "../docs/src/verify/verify_row.py";
     let files = ["row.proof", "net.toml"].map(|name| node.sandbox.path(name));
     let verified = Command::new("python3")
         .arg(script)

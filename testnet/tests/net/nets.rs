@@ -1,7 +1,6 @@
 //! Test networks that are stopped at the end of a test.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use pyralog_genesis::ConsensusKind;
 use pyralog_testnet::net::{CheckReport, Net, NetError, NetName, Options};
@@ -122,7 +121,7 @@ fn kill_all(mut net: Net) {
     let nodes: Vec<String> = net.nodes().map(|node| node.to_string()).collect();
     runtime.block_on(async {
         for node in nodes {
-            match tokio::time::timeout(Duration::from_secs(10), net.kill(&node)).await {
+            match tokio::time::timeout(WAIT_TIMEOUT, net.kill(&node)).await {
                 Ok(Ok(()) | Err(NetError::NotRunning { .. })) => {}
                 failed => eprintln!("{node} may still run: {failed:?}"),
             }

@@ -1,8 +1,5 @@
 //! A rollup on a network of processes, whose sequencer is killed and lies.
-//!
-//! `PYRALOG_BATCHES` sets the number of batches, and `PYRALOG_ROLLUP=snark` the proof system.
 
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -11,6 +8,7 @@ use pyralog_api::{Hex, PyralogClient, TransactionStatus};
 use pyralog_chain::rollup::{RegisteredAccount, RollupState};
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::ConsensusKind;
+use pyralog_harness::scaled;
 use pyralog_keys::{AccountIndex, development_key};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -34,7 +32,6 @@ use crate::nets::TestNet;
 use crate::payments::client;
 
 const NAME: Name = Name::from_static("pay");
-const BATCH_COUNT_DEFAULT: u64 = 5;
 /// The users are `dev-1` to `dev-3`; `dev-0` is the sequencer, and `dev-4` settles without it.
 const USER_COUNT: u32 = 3;
 /// Number of rounds from one failure of the sequencer to the next.
@@ -260,25 +257,22 @@ fn finish(child: Child) {
 
 #[test]
 fn rollup_survives_crashing_and_byzantine_sequencer() {
-    let batch_count =
-        std::env::var("PYRALOG_BATCHES").map_or(BATCH_COUNT_DEFAULT, |text| text.parse().unwrap());
-    let kind = std::env::var("PYRALOG_ROLLUP").unwrap_or("stark".to_owned());
-    let (system, prover) = match kind.as_str() {
-        "snark" => (
-            RollupSystem::Snark,
-            Prover::Snark(Box::new(unsafe_setup(DevCircuit::RollupBatch).unwrap())),
-        ),
-        _ => (RollupSystem::Stark, Prover::Stark),
-    };
+    run_rollup("stark", RollupSystem::Stark, Prover::Stark);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn snark_rollup_survives_crashing_and_byzantine_sequencer() {
+    let key = unsafe_setup(DevCircuit::RollupBatch).unwrap();
+    run_rollup("snark", RollupSystem::Snark, Prover::Snark(Box::new(key)));
+}
+
+fn run_rollup(kind: &str, system: RollupSystem, prover: Prover) {
+    let batch_count: u64 = scaled(5, 5);
     let runtime = Runtime::new().unwrap();
     let test = runtime.block_on(TestNet::up("rollup", ConsensusKind::Tendermint, 0));
     let node = runtime.block_on(async { client(&test.net, "validator-0") });
-    // On an address of its own, so that no other test takes the port while the sequencer is down.
-    let listen = TcpListener::bind("127.0.99.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .to_string();
+    let listen = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
     let rollup = Rollup {
         runtime,
         test,

@@ -7,6 +7,7 @@ use std::path::Path;
 use pyralog_api::{Hex, PyralogClient};
 use pyralog_genesis::ConsensusKind;
 use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
+use pyralog_harness::{scale, scaled};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::transaction::Transaction;
@@ -22,9 +23,6 @@ use crate::membership::{Node, consensus_key};
 const CHAIN: &str = "dev-freight";
 const DATABASE: Name = Name::from_static("freight");
 const MEMBER_COUNT: usize = 4;
-/// Number of blocks that a member misses, unless `PYRALOG_AWAY_BLOCKS` sets another one. An idle network makes
-/// 120,960 in a week.
-const AWAY_BLOCKS: u64 = 100;
 
 const SCHEMA: &str = "
     CREATE TABLE ports (code text PRIMARY KEY);
@@ -128,7 +126,7 @@ async fn four_members_share_a_database() {
         changes_resume_at_their_cursor(&nodes[0], &clients[0]).await;
         absent_member_catches_up(&mut nodes, &clients[0]).await;
     };
-    if std::env::var_os("PYRALOG_AWAY_BLOCKS").is_some() {
+    if scale() > 1 {
         run.await;
     } else {
         with_test_timeout(run).await;
@@ -383,8 +381,7 @@ async fn changes_resume_at_their_cursor(node: &Node, client: &Client) {
 
 async fn absent_member_catches_up(nodes: &mut [Node], client: &Client) {
     nodes[3].process.kill();
-    let blocks =
-        std::env::var("PYRALOG_AWAY_BLOCKS").map_or(AWAY_BLOCKS, |text| text.parse().unwrap());
+    let blocks = scaled::<u64>(30, 100);
     let (end, mut id) = (nodes[0].height().await + blocks, 10);
     while nodes[0].height().await < end {
         id += 1;

@@ -1,6 +1,4 @@
 //! The shielded pool on a network of processes, under load and faults.
-//!
-//! `PYRALOG_SHIELDED` sets the number of private transfers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,6 +9,7 @@ use pyralog_api::{Hex, PyralogClient, RpcError, TransactionStatus};
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::{ConsensusKind, Genesis, GenesisValidator};
+use pyralog_harness::scaled;
 use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -29,7 +28,6 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use crate::nets::TestNet;
 use crate::payments::{client, pay};
 
-const TRANSFER_COUNT_DEFAULT: usize = 4;
 /// Maximum number of wallets. In each round, every wallet pays the next one.
 const WALLET_COUNT_MAX: usize = 10;
 const FEE: Amount = Amount::from_tokens(1);
@@ -181,8 +179,7 @@ async fn supply(client: &HttpClient, genesis: &Genesis) -> Amount {
 
 #[tokio::test]
 async fn private_transfers_conserve_the_supply_while_a_validator_crashes() {
-    let count = std::env::var("PYRALOG_SHIELDED")
-        .map_or(TRANSFER_COUNT_DEFAULT, |text| text.parse().unwrap());
+    let count: usize = scaled(4, 4);
     let wallet_count = WALLET_COUNT_MAX.min(count / 2);
     let mut test = TestNet::up("shielded", ConsensusKind::Tendermint, 0).await;
     let node = client(&test.net, "validator-0");

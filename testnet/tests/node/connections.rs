@@ -6,14 +6,22 @@ use pyralog_api::{Hex, PyralogClient};
 use pyralog_primitives::Nonce;
 use pyralog_testnet::{Account, NodeCommand, NodeProcess, Sandbox, eventually};
 use serde_json::{Value, json};
-use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
-use crate::wire::{WebSocket, exchange, parse_error, post};
+use crate::wire::{WebSocket, exchange, get, parse_error, post};
 
 /// Maximum growth in memory: far above normal use, far below use without limits.
 const MEMORY_GROWTH_MAX: u64 = 200 * 1024 * 1024;
+
+/// Waits until the node serves exactly this many RPC connections.
+async fn wait_for_connection_count(node: &NodeProcess, count: usize) {
+    let expected = format!("pyralog_rpc_connections {count}");
+    eventually(&expected, async || {
+        let page = get(node.metrics(), "/metrics").await.body;
+        page.lines().any(|line| line == expected).then_some(())
+    })
+    .await;
+}
 
 #[track_caller]
 fn assert_memory_is_bounded(node: &NodeProcess, before: u64) {
@@ -143,8 +151,10 @@ async fn connections_above_the_limit_wait_until_others_close() {
     for _ in 0..20 {
         silent.push(TcpStream::connect(node.endpoint()).await.unwrap());
     }
+    wait_for_connection_count(&node, 16).await;
     let client = node.client();
     let asking = tokio::spawn(async move { client.node_status().await });
+    // Gives a wrong response the time to arrive; a correct node waits however long it is.
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(!asking.is_finished(), "the connection limit is reached");
     drop(silent);
@@ -161,15 +171,13 @@ async fn connections_beyond_the_address_limit_are_refused() {
     let node = command.start().await.unwrap();
     let health = post("", r#"{"jsonrpc":"2.0","id":1,"method":"pyralog_limits"}"#);
     let send = async || exchange(node.endpoint(), &health).await;
+    // The client that waited for the node to start may still be connected.
+    wait_for_connection_count(&node, 0).await;
     let mut open = Vec::new();
-    while open.len() < LIMIT {
-        // The client that waited for the node to start may still be connected.
-        let mut socket = TcpStream::connect(node.endpoint()).await.unwrap();
-        let refused = timeout(Duration::from_millis(200), socket.read_u8()).await;
-        if refused.is_err() {
-            open.push(socket);
-        }
+    for _ in 0..LIMIT {
+        open.push(TcpStream::connect(node.endpoint()).await.unwrap());
     }
+    wait_for_connection_count(&node, LIMIT).await;
     let refused = send().await;
     assert_eq!(refused.status, 429);
     let refused = serde_json::from_str(&refused.body).unwrap();

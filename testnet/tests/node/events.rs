@@ -37,12 +37,12 @@ async fn follow_through_restarts() {
     let mut node = command.start().await.unwrap();
     for restart in 0..RESTART_COUNT {
         endpoint.send_replace(Some(node.endpoint().to_owned()));
-        let mut tasks = start_payers(
-            &node,
-            ACCOUNT_COUNT,
-            &mut chance,
-            &AcknowledgedPayments::default(),
-        );
+        let book = AcknowledgedPayments::default();
+        let mut tasks = start_payers(&node, ACCOUNT_COUNT, &mut chance, &book);
+        eventually("a payment is final", async || {
+            (!book.lock().unwrap().is_empty()).then_some(())
+        })
+        .await;
         tokio::time::sleep(chance.millis(50, 500)).await;
         if restart % 2 == 0 {
             node.kill();

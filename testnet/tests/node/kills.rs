@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use jsonrpsee::http_client::HttpClient;
 use pyralog_api::{NodeStatus, PyralogClient, TransactionStatus};
+use pyralog_harness::scaled;
 use pyralog_primitives::{BlockId, Height};
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, TestRng, eventually, with_test_timeout};
 use tokio::task::JoinSet;
@@ -11,8 +12,6 @@ use tokio::task::JoinSet;
 use crate::payments::{AcknowledgedPayment, AcknowledgedPayments, start_payers};
 use crate::replay::{open, replay};
 
-/// Number of kills, unless `PYRALOG_KILLS` sets another one.
-const KILL_COUNT: usize = 50;
 /// Minimum number of kills of a pruning node, which also needs time to prune.
 const PRUNING_KILL_COUNT: usize = 12;
 /// Number of accounts; each sends transfers to the next.
@@ -25,7 +24,7 @@ type HighestSeen = Arc<Mutex<(Height, BlockId)>>;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_node_loses_no_acknowledged_transaction() {
-    let kills = std::env::var("PYRALOG_KILLS").map_or(KILL_COUNT, |text| text.parse().unwrap());
+    let kills = scaled(10, 50);
     let sandbox = Sandbox::new();
     let command = NodeCommand::development(&sandbox);
     let (head, told) = with_test_timeout(kill_repeatedly(&command, kills, Height::new(0))).await;

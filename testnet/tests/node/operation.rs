@@ -1,7 +1,7 @@
 //! Operation: startup errors, restarts, wrong clocks, full disks, the admin token and
 //! shutdown.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use jsonrpsee::http_client::HttpClientBuilder;
 use jsonrpsee::ws_client::WsClientBuilder;
@@ -10,13 +10,13 @@ use pyralog_genesis::ConsensusKind;
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_keys::{EncryptOptions, EncryptRandomness, KdfCost, Keystore, Password};
 use pyralog_primitives::{Amount, DurationMs, Nonce, SecretKey, SignBytes, TimestampMs};
-use pyralog_testnet::{Account, NodeCommand, NodeProcess, Sandbox, eventually};
+use pyralog_testnet::{Account, NodeCommand, NodeProcess, Sandbox, eventually, with_wait_timeout};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::hostile::{pay, request};
-use crate::wire::{call, get, parse_error};
+use crate::wire::{call, get, parse_error, post};
 
 const PASSWORD: &str = "tr0ub4dor and three";
 
@@ -320,18 +320,32 @@ async fn node_with_low_disk_space_rejects_transactions_and_serves_reads() {
 async fn shutdown_ends_waiting_requests_with_a_retryable_error() {
     let sandbox = Sandbox::new();
     let node = NodeCommand::development(&sandbox).start().await.unwrap();
-    // This request is still waiting when the node stops.
-    let client = node.client();
-    let waiting = tokio::spawn(async move {
-        let wait = DurationMs::new(60_000);
-        let id = pyralog_primitives::TransactionId::ZERO;
-        client.wait_transaction(id, wait, None).await
-    });
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    // This request is still waiting when the node stops. The interim response shows that
+    // the node has begun to handle it.
+    let parameters = json!([
+        pyralog_primitives::TransactionId::ZERO,
+        DurationMs::new(60_000)
+    ]);
+    let body = request("pyralog_waitTransaction", &parameters).to_string();
+    let message = post("Expect: 100-continue\r\n", &body);
+    let head = message.strip_suffix(body.as_bytes()).unwrap();
+    let mut stream = TcpStream::connect(node.endpoint()).await.unwrap();
+    stream.write_all(head).await.unwrap();
+    let mut interim = [0; 25];
+    with_wait_timeout("an interim response", stream.read_exact(&mut interim))
+        .await
+        .unwrap();
+    assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
+    stream.write_all(body.as_bytes()).await.unwrap();
+    // The node responds to a later request meanwhile.
+    node.client().node_status().await.unwrap();
     let ended = node.stop().await;
     assert_eq!(ended.code, Some(0), "{ended:?}");
     assert!(ended.stderr.contains("stopped"), "{ended:?}");
-    let failure = RpcError::from_client_error(&waiting.await.unwrap().unwrap_err()).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    let (_, body) = response.split_once("\r\n\r\n").unwrap();
+    let failure = parse_error(&serde_json::from_str(body).unwrap());
     assert_eq!(
         (failure.reason.as_ref(), failure.retryable),
         ("stopping", true)

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use jsonrpsee::core::ClientError;
 use jsonrpsee::core::client::ClientT;
 use pyralog_api::{PuzzleSolvingClient, PyralogClient, RpcError, WorkChallenge};
+use pyralog_harness::scaled;
 use pyralog_primitives::{TimestampMs, WorkNonce};
 use pyralog_testnet::process_stats::cpu_time;
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, with_test_timeout};
@@ -76,10 +77,10 @@ fn keep_alive(request: Vec<u8>) -> Vec<u8> {
     request.replace("Connection: close\r\n", "").into_bytes()
 }
 
-/// `PYRALOG_SECONDS` lengthens the floods, for a precise CPU share.
+/// A higher scale lengthens the floods, for a precise CPU share.
 #[tokio::test]
 async fn floods_are_bounded_and_clients_that_solve_puzzles_are_served() {
-    let seconds = std::env::var("PYRALOG_SECONDS").map_or(2, |text| text.parse().unwrap());
+    let seconds = scaled(2, 2);
     let tiny_requests = b"GET / HTTP/1.1\r\n\r\n".repeat(50);
     let empty_frames = [0x81, 0].repeat(500);
     let floods = [

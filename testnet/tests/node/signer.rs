@@ -98,9 +98,8 @@ async fn validator_signs_remotely_and_waits_for_its_signer() {
         signer_box.write_key("one", &validator_key());
         signer_box.write("net.toml", &document);
         let token = signer_box.write("token", &"secret".repeat(6));
-        // No other test uses this loopback address, so the port stays free during a restart.
-        let [.., high, low] = std::process::id().to_be_bytes();
-        let signer = SignerProcess::start(&signer_box, &format!("127.58.{high}.{low}:0")).await;
+        let listen = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+        let signer = SignerProcess::start(&signer_box, &listen).await;
         let address = signer.address.clone();
         let command = NodeCommand::new(&node_box)
             .arg("--with-unused-ports")

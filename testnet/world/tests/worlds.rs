@@ -7,14 +7,12 @@ use std::ops::Range;
 use pyralog_consensus::Engine;
 use pyralog_driver::AnyEngine;
 use pyralog_genesis::{Consensus, ConsensusKind, RaftTiming};
+use pyralog_harness::{scale, scaled};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
 use pyralog_world::{Options, Outcome, Seed, run};
-
-/// Number of seeds per engine; `PYRALOG_WORLDS` overrides it.
-const SEED_COUNT: u64 = 48;
 
 fn pbft(own: Option<Address>) -> Pbft {
     let settings = pyralog_pbft::Settings {
@@ -54,9 +52,9 @@ fn options(seed: u64) -> Options {
 /// Returns the seeds: a single one to replay a failure, or as many as configured.
 fn seeds() -> Range<u64> {
     let number = |name| std::env::var(name).ok()?.parse().ok();
-    match number("PYRALOG_WORLD") {
+    match number("PYRALOG_SEED") {
         Some(one) => one..one + 1,
-        None => 0..number("PYRALOG_WORLDS").unwrap_or(SEED_COUNT),
+        None => 0..scaled(4, 48),
     }
 }
 
@@ -71,28 +69,30 @@ fn sweep<E: Engine>(
         vary(&mut options);
         let outcome = run(&options, kind, &engine);
         let outcome = outcome.unwrap_or_else(|broken| {
-            panic!("{kind}, seed {seed}: {broken}\nagain: PYRALOG_WORLD={seed} cargo test -p pyralog-world {kind}")
+            panic!(
+                "{kind}, seed {seed}: {broken}\nagain: PYRALOG_SEED={seed} make t P=world F={kind}"
+            )
         });
         total += outcome;
     }
     total
 }
 
+/// Asserts that an event occurred more than `bound` times in the long tier, and at all in the short one.
+#[track_caller]
+fn assert_covered<T: Copy + PartialOrd + Default>(count: T, bound: T) {
+    let bound = if scale() == 0 { T::default() } else { bound };
+    assert!(seeds().count() == 1 || count > bound);
+}
+
 fn check_coverage(total: Outcome, silenced_min: usize) {
     println!("{total:?}");
-    if seeds().count() > 10 {
-        let Outcome {
-            heights,
-            restarts,
-            fetched,
-            served,
-            lost,
-            silenced,
-            ..
-        } = total;
-        assert!(heights > 500 && restarts > 50 && fetched > 50 && served > 50 && lost > 1000);
-        assert!(silenced >= silenced_min);
-    }
+    assert_covered(total.heights, 500);
+    assert_covered(total.restarts, 50);
+    assert_covered(total.fetched, 50);
+    assert_covered(total.served, 50);
+    assert_covered(total.lost, 1000);
+    assert!(seeds().count() <= 10 || total.silenced >= silenced_min);
 }
 
 #[test]
@@ -108,7 +108,8 @@ fn tendermint_network_keeps_equal_copies_of_a_shared_database() {
         tendermint,
     );
     check_coverage(total, 6);
-    assert!(seeds().count() <= 10 || (total.sql_commits > 200 && total.sql_conflicts > 50));
+    assert_covered(total.sql_commits, 200);
+    assert_covered(total.sql_conflicts, 50);
 }
 
 #[test]
@@ -134,9 +135,9 @@ fn sweep_forks(kind: ConsensusKind) {
     );
     println!("{total:?}");
     // Under `pow`, few nodes fall behind by all confirmations and need block sync.
-    assert!(
-        seeds().count() <= 10 || (total.restarts > 50 && total.served > 0 && total.lost > 1000)
-    );
+    assert!(seeds().count() <= 10 || total.served > 0);
+    assert_covered(total.restarts, 50);
+    assert_covered(total.lost, 1000);
 }
 
 #[test]
@@ -167,7 +168,7 @@ fn lone_validator_recovers_from_power_failures() {
     let tendermint = sweep(alone, ConsensusKind::Tendermint, tendermint);
     for total in [solo, pbft, tendermint] {
         println!("{total:?}");
-        assert!(seeds().count() == 1 || total.restarts > 20);
+        assert_covered(total.restarts, 20);
     }
 }
 
@@ -181,7 +182,7 @@ fn logs_replace_signatures_missing_in_the_guards() {
     let tendermint = sweep(restless, ConsensusKind::Tendermint, tendermint);
     for total in [pbft, tendermint] {
         println!("{total:?}");
-        assert!(seeds().count() == 1 || total.restarts > 20);
+        assert_covered(total.restarts, 20);
     }
 }
 

@@ -4,6 +4,7 @@
 //! Tests must keep the direction too, but may use any external crate.
 
 use crate::policy::Policy;
+use crate::shared_build::DEPS_PACKAGE;
 use crate::workspace::{DependencyKind, Package, Workspace};
 use crate::{Tree, Violation};
 
@@ -61,6 +62,8 @@ fn check_package(
             None // A crate may depend on itself in tests, to enable other features.
         } else if is_workspace_crate(name) {
             check_internal(workspace, policy, name, dependency.kind)
+        } else if package.name() == DEPS_PACKAGE {
+            None // It lists all external crates, and uses none.
         } else {
             check_external(package.folder(), policy, name, dependency.kind)
         };

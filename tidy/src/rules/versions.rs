@@ -10,6 +10,7 @@ use toml::Spanned;
 use toml::de::DeString;
 
 use crate::document::{Document, Value};
+use crate::shared_build::DEPS_PACKAGE;
 use crate::workspace::{Dependency, Package, Workspace, package_name};
 use crate::{Tree, Violation};
 
@@ -91,6 +92,7 @@ fn is_path_dependency(value: &Value<'_>) -> bool {
 fn unused_dependencies(manifest: &Document<'_>, workspace: &Workspace<'_>) -> Vec<Violation> {
     let used: BTreeSet<&str> = workspace
         .members()
+        .filter(|package| package.name() != DEPS_PACKAGE)
         .flat_map(Package::dependencies)
         .map(|dependency| dependency.package)
         .collect();

@@ -50,6 +50,7 @@ pub(crate) fn clean_tree() -> Tree {
     let mut tree = Tree::of(FILES);
     for (path, name, dependency) in [
         ("primitives/Cargo.toml", "pyralog-primitives", "blake3"),
+        ("testnet/deps/Cargo.toml", "pyralog-deps", "blake3"),
         ("cli/Cargo.toml", "pyralog", "pyralog-primitives"),
     ] {
         let dependencies = format!("[dependencies]\n{dependency}.workspace = true\n");

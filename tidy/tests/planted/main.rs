@@ -11,6 +11,7 @@ mod machine_paths;
 mod module_docs;
 mod orphans;
 mod public_integers;
+mod shared_build;
 mod versions;
 
 use clean::{Rule, assert_clean, assert_found, clean_tree, tree_with};
@@ -24,6 +25,7 @@ const RULES: &[Rule] = &[
     pyralog_tidy::module_docs::check,
     pyralog_tidy::orphans::check,
     pyralog_tidy::public_integers::check,
+    pyralog_tidy::shared_build::check,
     versions::check,
 ];
 

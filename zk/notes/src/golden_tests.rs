@@ -9,7 +9,7 @@ use pyralog_zk::groth16::encode_field;
 use super::samples::{Wallets, to_action};
 use super::*;
 
-const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.txt");
+const PATH: &str = "testdata/golden.txt";
 
 /// Returns keys, and a transfer of 3 from the first wallet to the second with all its random values.
 fn golden() -> String {

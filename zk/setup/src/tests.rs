@@ -1,6 +1,7 @@
 use std::sync::LazyLock;
 
 use ark_bn254::Fr;
+use pyralog_harness::scale;
 use pyralog_zk::groth16::{Groth16Error, KeyError, Proof, PublicInput, UNSAFE_KEYS, VerifyingKey};
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::{TransferCircuit, Units};
@@ -50,9 +51,9 @@ fn each_circuit_matches_the_hash_recorded_for_its_key() {
 }
 
 /// Generates the keys of the circuits. Most take long, so they are included
-/// only if `PYRALOG_SETUP=all` is set.
+/// only above scale 1.
 fn generate_keys() -> Vec<(DevCircuit, CircuitKey)> {
-    let is_all = std::env::var_os("PYRALOG_SETUP").is_some();
+    let is_all = scale() > 1;
     let [transfer, _, others @ ..] = DevCircuit::ALL;
     let mut made = vec![(DevCircuit::SealedBid, BID_KEY.clone())];
     let others = others.into_iter().filter(|_| is_all);

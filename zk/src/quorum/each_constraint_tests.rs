@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use ark_bn254::Fr;
 use ark_ed_on_bn254::Fr as Scalar;
 use ark_ff::{AdditiveGroup, Field, PrimeField};
+use pyralog_harness::scaled;
 use pyralog_primitives::VotingPower;
 
 use super::circuit::{QuorumCircuit, Rule, Wires};
@@ -23,16 +24,9 @@ use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 use crate::gadget::{low_bits, to_bits};
 
-/// Returns the sampling step for rules with many constraints. `PYRALOG_FORGERIES=all`
-/// tests every constraint.
+/// Returns the sampling step for rules with many constraints. From scale 41 on, it is 1.
 fn step() -> usize {
-    match std::env::var_os("PYRALOG_FORGERIES") {
-        None => 41,
-        Some(asked) => {
-            assert_eq!(asked, "all");
-            1
-        }
-    }
+    41_usize.div_ceil(scaled(1, 1))
 }
 
 fn test_circuit(wires: &Wires) -> TestCircuit<Rule> {

@@ -1,5 +1,6 @@
 use ark_bn254::Fr;
 use ark_relations::gr1cs::ConstraintSystem;
+use pyralog_harness::scaled;
 use pyralog_primitives::validators::TOTAL_POWER_MAX;
 use pyralog_primitives::{BlockId, GenesisHash, Hash, Height, VotingPower};
 
@@ -22,10 +23,9 @@ fn is_satisfied(sample: &Sample) -> bool {
     system.is_satisfied().unwrap()
 }
 
-/// Returns the number of random instances; set `PYRALOG_QUORUMS=10000` for a long run.
+/// Returns the number of random instances.
 fn instance_count() -> u64 {
-    let count = std::env::var_os("PYRALOG_QUORUMS");
-    count.map_or(12, |count| count.to_str().unwrap().parse().unwrap())
+    scaled(12, 12)
 }
 
 /// Returns a random quorum of two slots; sometimes one is empty, and sometimes one value

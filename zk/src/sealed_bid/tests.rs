@@ -1,6 +1,7 @@
 use ark_bn254::Fr;
 use ark_ff::{Field, PrimeField};
 use ark_relations::gr1cs::ConstraintSystem;
+use pyralog_harness::scaled;
 use pyralog_primitives::{GenesisHash, Hash};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
@@ -55,10 +56,9 @@ fn is_satisfied(range: &BidRange, bid: &Bid) -> bool {
     system.is_satisfied().unwrap()
 }
 
-/// Returns the number of random instances; set `PYRALOG_BIDS=10000` for a long run.
+/// Returns the number of random instances.
 fn instance_count() -> u64 {
-    let count = std::env::var_os("PYRALOG_BIDS");
-    count.map_or(200, |count| count.to_str().unwrap().parse().unwrap())
+    scaled(200, 200)
 }
 
 #[test]

@@ -91,13 +91,3 @@ pub(super) fn corrupt_round(columns: &mut Columns, row: usize, index: usize) -> 
     }
     state
 }
-
-/// Returns the number of random instances per test; `PYRALOG_INSTANCES` overrides the
-/// default.
-pub(super) fn instance_count(default: u32) -> u32 {
-    let asked = std::env::var_os("PYRALOG_INSTANCES");
-    asked.map_or(default, |asked| {
-        let text = asked.to_str().expect("a number is text");
-        text.parse().expect("PYRALOG_INSTANCES is a number")
-    })
-}

@@ -1,6 +1,7 @@
 use ark_bn254::Fr;
 use ark_ff::{AdditiveGroup, Field, PrimeField};
 use ark_relations::gr1cs::ConstraintSystem;
+use pyralog_harness::scaled;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
@@ -134,10 +135,9 @@ fn honest(seed: u64) -> (Transfer, TransferSecret, Wires) {
     (transfer, secret, wires)
 }
 
-/// Returns the number of random instances; set `PYRALOG_TRANSFERS=10000` for a long run.
+/// Returns the number of random instances.
 fn instance_count() -> u64 {
-    let count = std::env::var_os("PYRALOG_TRANSFERS");
-    count.map_or(40, |count| count.to_str().unwrap().parse().unwrap())
+    scaled(40, 40)
 }
 
 #[test]

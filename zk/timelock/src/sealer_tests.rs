@@ -138,7 +138,7 @@ fn squarings_match_python() {
 /// with `PYRALOG_WRITE_GOLDEN=1`.
 #[test]
 fn golden_lock_decodes_and_opens() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/lock-v1.hex");
+    let path = "testdata/lock-v1.hex";
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
         let hex = pyralog_primitives::text::encode_hex(&seal(100).encode());
         std::fs::write(path, hex + "\n").unwrap();

@@ -1,17 +1,15 @@
 //! Compares the ledger with the model on seeded random networks.
-//!
-//! `PYRALOG_OPERATIONS` sets the number of executed actions.
 
 use std::collections::BTreeSet;
 
 use pyralog_chain::ActionError;
 use pyralog_genesis::MembershipKind;
+use pyralog_harness::{scale, scaled};
 
 use super::generator::Generator;
 use super::harness::Harness;
 use super::limits::SCENARIOS;
 
-const OPERATION_COUNT_DEFAULT: usize = 30_000;
 /// Blocks of each network: more than two unbonding periods.
 const BLOCK_COUNT: usize = 300;
 /// Supplies at genesis, in tokens. Half of them are the maximum.
@@ -54,9 +52,7 @@ const REQUIRED: [&str; 26] = [
 
 #[test]
 fn ledger_equals_model_on_random_blocks() {
-    let wanted = std::env::var_os("PYRALOG_OPERATIONS").map_or(OPERATION_COUNT_DEFAULT, |text| {
-        text.to_str().unwrap().parse().unwrap()
-    });
+    let wanted = scaled(6_000, 30_000);
     let (stake, members) = (MembershipKind::Stake, MembershipKind::Members);
     let kinds = [stake, members, stake, stake, members].into_iter().cycle();
     let mut networks = (0..).zip(kinds.zip(SUPPLIES.into_iter().cycle()));
@@ -74,7 +70,7 @@ fn ledger_equals_model_on_random_blocks() {
         reached.extend(harness.reasons);
         reached.extend(harness.model.reached);
     }
-    if wanted >= OPERATION_COUNT_DEFAULT {
+    if scale() > 0 {
         let errors = ActionError::ALL.into_iter().filter(|error| {
             let has_scenario = SCENARIOS.iter().any(|scenario| scenario.error == *error);
             (ActionError::UnsupportedAction..=ActionError::LastMember).contains(error)

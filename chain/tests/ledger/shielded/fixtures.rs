@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::{Application, Ledger, Proposal, transaction_compute};
 use pyralog_genesis::{Genesis, Parameters};
+use pyralog_harness::cached_fixture;
 use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Canonical, List};
@@ -40,6 +41,17 @@ pub(crate) struct Samples {
 }
 
 pub(crate) static SAMPLES: LazyLock<Samples> = LazyLock::new(|| {
+    let bytes = cached_fixture("shielded", || borsh::to_vec(&prove_samples()).unwrap());
+    let [shield, transfer, rival, unshield] = borsh::from_slice(&bytes).unwrap();
+    Samples {
+        shield,
+        transfer,
+        rival,
+        unshield,
+    }
+});
+
+fn prove_samples() -> [Transaction; 4] {
     let proving_key = unsafe_setup(DevCircuit::Transfer).unwrap();
     let (mut chain, mut rng) = (Chain::new(), ChaCha8Rng::seed_from_u64(1));
     let mut build = |chain: &Chain, sender: u8, kind, [from, to]: [u8; 2], tokens| {
@@ -93,13 +105,8 @@ pub(crate) static SAMPLES: LazyLock<Samples> = LazyLock::new(|| {
         [BOB, BOB],
         0,
     );
-    Samples {
-        shield,
-        transfer,
-        rival,
-        unshield,
-    }
-});
+    [shield, transfer, rival, unshield]
+}
 
 pub(super) const ALICE: u8 = 1;
 pub(super) const BOB: u8 = 2;

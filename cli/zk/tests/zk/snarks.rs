@@ -2,9 +2,9 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::sync::LazyLock;
 
 use pyralog_genesis::Genesis;
+use pyralog_harness::scale;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{BlockId, GenesisHash, Hash, Height};
 use pyralog_zk::eddsa::AttestationSecret;
@@ -25,19 +25,17 @@ const GENESIS: &str = include_str!("../../../../genesis/testdata/solo.toml");
 const PROVE: &str = "prove bid.proof --claim bid.json --witness secret.json --key bid.key \
                      --save-claim all.json";
 
-/// Keys of the sealed bid, created by the program once for all tests.
-static KEYS: LazyLock<Shell> = LazyLock::new(|| {
-    let shell = Shell::new();
+/// Creates the keys of the sealed bid.
+fn write_keys(shell: &Shell) {
     let run = shell.run("setup sealed-bid --key bid.key --verifying-key bid.vk.json");
     assert_eq!(run.code, 0, "{run:?}");
     assert!(run.stderr.contains("this key is UNSAFE"), "{run:?}");
-    shell
-});
+}
 
 /// Writes a bid between two bounds, with a proof for this network.
 fn write_bid(shell: &Shell, network: &str) {
-    for file in ["bid.key", "bid.vk.json"] {
-        fs::copy(KEYS.path(file), shell.path(file)).unwrap();
+    if !shell.path("bid.key").exists() {
+        write_keys(shell);
     }
     let claim = json!({
         "from": "1", "to": "5000000", "network": network, "shown": number(9),
@@ -63,16 +61,19 @@ fn verify(shell: &Shell, network: &str) -> Run {
 
 #[test]
 fn development_keys_are_marked_unsafe() {
-    let head = fs::read(KEYS.path("bid.key")).unwrap();
+    let shell = Shell::new();
+    write_keys(&shell);
+    let head = fs::read(shell.path("bid.key")).unwrap();
     assert!(head.starts_with(b"pyralog UNSAFE key"));
     assert!(
-        KEYS.read("bid.vk.json")
+        shell
+            .read("bid.vk.json")
             .contains("UNSAFE: generated from a public seed")
     );
-    let again = KEYS.run("setup sealed-bid --key bid.key --verifying-key other.json");
+    let again = shell.run("setup sealed-bid --key bid.key --verifying-key other.json");
     again.assert_error(1, "bid.key exists");
     let line = "setup append-batch --key a --verifying-key b";
-    KEYS.run(line).assert_error(2, "append-batch needs no key");
+    shell.run(line).assert_error(2, "append-batch needs no key");
 }
 
 #[test]
@@ -209,10 +210,9 @@ fn prove_without_key(shell: &Shell) -> Run {
     shell.run("prove a.proof --claim claim.json --witness witness.json")
 }
 
-/// Sets up, proves and verifies the statement in the shell, if `PYRALOG_SETUP=all` is
-/// set, because that takes long.
+/// Sets up, proves and verifies the statement in the shell, only above scale 1, because that takes long.
 fn verify_end_to_end(shell: &Shell, statement: &str) {
-    if std::env::var_os("PYRALOG_SETUP").is_none() {
+    if scale() <= 1 {
         return;
     }
     let line = format!("setup {statement} --key key --verifying-key vk.json");

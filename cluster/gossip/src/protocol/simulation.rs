@@ -8,7 +8,7 @@
 //! Each fourth seed also restores sites from backups. These lose writes, so only convergence is checked.
 //! The other seeds must converge without Merkle anti-entropy.
 //!
-//! `PYRALOG_SEEDS` sets the number of seeds, and `PYRALOG_SEED` runs a single one.
+//! `PYRALOG_SEED` runs a single seed.
 
 mod database;
 mod oracle;
@@ -19,6 +19,7 @@ use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+use pyralog_harness::scaled;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
@@ -27,7 +28,6 @@ use self::oracle::Oracle;
 use super::{Delta, Key, Operation, Progress, Repair, Replica as _, Values, capture, merge, pull};
 use crate::GossipError;
 
-const SEEDS: u64 = 300;
 /// Events in the phase with faults.
 const STEPS: usize = 4_000;
 /// Rounds within which the sites must converge after it.
@@ -354,7 +354,7 @@ fn sites_converge_and_lose_nothing_under_faults() {
     let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().unwrap());
     let seeds = match variable("PYRALOG_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..variable("PYRALOG_SEEDS").unwrap_or(SEEDS),
+        None => 0..scaled(30, 300),
     };
     let (count, mut merged) = (seeds.end - seeds.start, 0);
     for seed in seeds {
@@ -363,7 +363,7 @@ fn sites_converge_and_lose_nothing_under_faults() {
     }
     println!("{count} seeds; merges wrote {merged} rows during the faults");
     assert!(
-        count < SEEDS || merged > 20 * count,
+        count == 1 || merged > 20 * count,
         "the faults allow too little"
     );
 }

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use pyralog_harness::scaled;
+
 use crate::servers::{PASSWORD, Postgres, Pyralog, postgres_program};
 use crate::{Running, assert_equal, catch_up, connect, mirror};
 
@@ -50,8 +52,7 @@ async fn copies_equal_their_source_after_crashes() {
     catch_up(&source, &target, &running).await;
 
     // Clients write while each program stops.
-    let minutes = std::env::var("MIRROR_MINUTES").map_or(0, |minutes| minutes.parse().unwrap());
-    let end = Instant::now() + Duration::from_mins(minutes);
+    let end = Instant::now() + Duration::from_mins(scaled(0, 1));
     let programs = ["target", "source", "mirror"];
     for (round, stopped) in programs.into_iter().cycle().enumerate() {
         if round >= programs.len() && Instant::now() > end {

@@ -1,7 +1,6 @@
 //! Servers in temporary directories. A drop kills them.
 
 use std::fs::{self, File, Permissions};
-use std::net::TcpListener;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -26,11 +25,6 @@ pub(crate) struct Pyralog {
     dir: TempDir,
     port: u16,
     process: Child,
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().port()
 }
 
 fn config(port: u16, database: &str) -> Config {
@@ -89,7 +83,7 @@ impl Postgres {
         fs::write(&key, certificate.key_pair.serialize_pem()).unwrap();
         fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
         chown(&key, unprivileged_user(), None).unwrap();
-        let port = free_port();
+        let port = pyralog_harness::reserve_port();
         let process = Self::run(dir.path(), port);
         let server = Self { dir, port, process };
         wait_until_ready(&server.config()).await;
@@ -124,7 +118,7 @@ impl Postgres {
     /// Stops the server, which waits until each mirror has confirmed its whole log.
     pub(crate) async fn stop(&mut self) {
         let mut stop = postgres_program("pg_ctl");
-        stop.args(["stop", "--mode=fast", "--timeout=20", "--pgdata"]);
+        stop.args(["stop", "--mode=fast", "--timeout=50", "--pgdata"]);
         let mut stop = stop.arg(self.dir.path().join("data")).spawn().unwrap();
         while stop.try_wait().unwrap().is_none() {
             // Otherwise it stays a zombie, which pg_ctl takes for a running server.
@@ -158,7 +152,7 @@ impl Postgres {
 impl Pyralog {
     pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let port = free_port();
+        let port = pyralog_harness::reserve_port();
         let process = Self::run(dir.path(), port);
         let server = Self { dir, port, process };
         wait_until_ready(&server.config()).await;

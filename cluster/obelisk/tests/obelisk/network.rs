@@ -29,9 +29,9 @@ struct RunningWorker {
 
 impl RunningWorker {
     async fn start(dir: &Path, id: u16, address: Option<SocketAddr>) -> Self {
-        let any = SocketAddr::from(([127, 0, 0, 1], 0));
-        let listener = TcpListener::bind(address.unwrap_or(any)).await.unwrap();
-        let address = listener.local_addr().unwrap();
+        let address = address
+            .unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port())));
+        let listener = TcpListener::bind(address).await.unwrap();
         let obelisk = loop {
             match Obelisk::open(dir, worker(id), Box::new(SystemClock)) {
                 Ok(obelisk) => break obelisk,

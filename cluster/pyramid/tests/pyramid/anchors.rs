@@ -391,7 +391,7 @@ fn compare_with_python(seed: u64) {
             expected.push(row.map_or("refused".to_owned(), |row| shown_values(&row)));
         }
     }
-    let verifier = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/verify");
+    let verifier = "../../docs/src/verify";
     let mut python = Command::new("python3")
         .args(["-c", VERIFY_ALL, verifier])
         .arg(&genesis)

@@ -2,16 +2,16 @@
 //! acknowledged commands.
 
 use pyralog_crashes::{Mark, Recording, Scratch, Seed};
+use pyralog_harness::scaled;
 use pyralog_primitives::LeafCount;
 use pyralog_pyramid::{PartitionId, Pyramid};
 use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 
-/// Returns the number of disk images to test; `PYRALOG_CRASHES` overrides it.
+/// Returns the number of disk images to test.
 fn image_count() -> usize {
-    let asked = std::env::var("PYRALOG_CRASHES");
-    asked.map_or(300, |count| count.parse().expect("a count of images"))
+    scaled(60, 300)
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use pyralog_crashes::process::{role, send_message, start};
+use pyralog_harness::scaled;
 use pyralog_pyramid::{PartitionId, Pyramid};
 use pyralog_store::Options;
 
@@ -11,10 +12,9 @@ use crate::table::{Model, commit};
 
 const TEST: &str = "kill::killed_process_loses_no_acknowledged_command";
 
-/// Returns the number of kills; `PYRALOG_KILLS` overrides it.
+/// Returns the number of kills.
 fn kill_count() -> u64 {
-    let asked = std::env::var("PYRALOG_KILLS");
-    asked.map_or(10, |count| count.parse().expect("a count of kills"))
+    scaled(3, 10)
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use futures::executor::block_on;
 use futures::future::join_all;
+use pyralog_harness::scaled;
 use pyralog_primitives::LeafCount;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_pyramid::{CommitError, Pyramid};
@@ -10,10 +11,9 @@ use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 
-/// Returns the number of commands; `PYRALOG_COMMANDS` overrides it.
+/// Returns the number of commands.
 fn command_count() -> u64 {
-    let asked = std::env::var("PYRALOG_COMMANDS");
-    asked.map_or(20_000, |count| count.parse().expect("a count of commands"))
+    scaled(4_000, 20_000)
 }
 
 /// Commits many commands at once, as concurrent sessions do, so that they share groups.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use pyralog_harness::scale;
 use serde_json::{Value, json};
 
 use crate::database::{Answer, Database};
@@ -23,13 +24,15 @@ fn sorted(answer: &Value) -> Value {
 #[test]
 fn generated_queries_have_recorded_answers() {
     let engine = Engine::new(2, 512 << 20);
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sql/testdata/queries");
+    let folder = Path::new("../sql/testdata/queries");
     let mut files: Vec<_> = std::fs::read_dir(folder)
         .unwrap()
         .map(|file| file.unwrap().path())
         .collect();
     files.sort();
     let (mut count, mut total, mut remote_count) = (0, 0, 0);
+    // The short tier runs a sample of the random queries.
+    let step = if scale() == 0 { 5 } else { 1 };
     let mut differences = Vec::new();
     for path in files {
         let content = std::fs::read_to_string(&path).unwrap();
@@ -38,7 +41,12 @@ fn generated_queries_have_recorded_answers() {
         database.execute(schema);
         let rows = rows(&database);
         let workers = engine.workers(&[Behavior::Works; 3], &database, &rows);
-        for line in queries.lines().filter(|line| !line.is_empty()) {
+        let is_random = path.to_str().unwrap().contains("random_");
+        for line in queries
+            .lines()
+            .filter(|line| !line.is_empty())
+            .step_by(if is_random { step } else { 1 })
+        {
             let (query, expected) = line.split_once('\t').unwrap();
             total += 1;
             let expected: Value = serde_json::from_str(expected).unwrap();
@@ -78,9 +86,9 @@ fn generated_queries_have_recorded_answers() {
         differences.len(),
         shown.join("\n")
     );
-    assert!(count >= QUERY_COUNT_MIN, "only {count} queries ran");
+    assert!(count >= QUERY_COUNT_MIN / step, "only {count} queries ran");
     assert!(
-        remote_count >= REMOTE_COUNT_MIN,
+        remote_count >= REMOTE_COUNT_MIN / step,
         "only {remote_count} tasks ran on workers"
     );
 }

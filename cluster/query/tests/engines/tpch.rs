@@ -3,7 +3,7 @@
 //! `testdata/tpch/answers.txt` has PostgreSQL's answers. To record them anew:
 //!
 //! ```text
-//! scripts/postgres.sh cargo test -p pyralog-query --test engines -- --ignored record_tpch
+//! scripts/postgres.sh make t P=query T=engines F=record_tpch FLAGS=--run-ignored=only
 //! ```
 
 use std::path::Path;

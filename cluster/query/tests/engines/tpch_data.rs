@@ -1,6 +1,6 @@
 //! Tables and queries of TPC-H at a small scale. The tests of clusters use them too.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use tpchgen::generators::{
     CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator,
@@ -10,8 +10,10 @@ use tpchgen::generators::{
 const SCALE: f64 = 0.01;
 
 pub(crate) fn folder() -> PathBuf {
-    let ancestors = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    let mut folders = ancestors.map(|dir| dir.join("cluster/query/testdata/tpch"));
+    let package = std::env::current_dir().unwrap();
+    let mut folders = package
+        .ancestors()
+        .map(|dir| dir.join("cluster/query/testdata/tpch"));
     folders.find(|folder| folder.exists()).unwrap()
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use openraft::{AsyncRuntime as _, Instant as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
+use pyralog_harness::scaled;
 
 use super::Mistake;
 use super::checks::Report;
@@ -29,12 +30,6 @@ fn simulate(seed: u64, mistake: Option<Mistake>) -> Report {
         recover(&cluster).await;
         cluster.checks.finish(cluster.snapshot_count())
     })
-}
-
-/// Number of seeds: `PYRALOG_SEEDS`, or a default.
-fn seed_count(default: u64) -> u64 {
-    let count = std::env::var("PYRALOG_SEEDS").map(|count| count.parse().unwrap());
-    count.unwrap_or(default)
 }
 
 /// Runs seeds on all cores until one violates an invariant. Returns this seed, and the sum of all
@@ -66,7 +61,7 @@ fn run_seeds(count: u64, mistake: Option<Mistake>) -> (Option<u64>, Report) {
 
 #[test]
 fn groups_keep_their_invariants_under_faults() {
-    let count = seed_count(300);
+    let count = scaled(20, 300);
     let (failed, sum) = run_seeds(count, None);
     assert_eq!(failed, None, "{:#?}", sum.violations);
     println!("{count} seeds: {sum:?}");

@@ -36,9 +36,8 @@ struct Node {
 }
 
 async fn listen() -> (TcpListener, SocketAddr) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    (listener, address)
+    let address = SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port()));
+    (TcpListener::bind(address).await.unwrap(), address)
 }
 
 impl Node {

@@ -7,6 +7,17 @@ use tokio::time::timeout;
 
 use crate::{Server, failure, rows};
 
+/// Polls a statement until its session waits for a lock. Panics if the statement ends.
+async fn run_until_blocked(server: &Server, mut statement: impl Future + Unpin) {
+    let blocked = async {
+        while server.database.waiting_session_count() == 0 {
+            let early = timeout(Duration::from_millis(1), &mut statement).await;
+            assert!(early.is_err(), "the statement must wait");
+        }
+    };
+    timeout(Duration::from_mins(1), blocked).await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn concurrent_updates_lose_nothing() {
     let dir = tempfile::tempdir().unwrap();
@@ -83,8 +94,7 @@ async fn waiting_insert_sees_the_duplicate() {
         .await
         .unwrap();
     let mut waiting = std::pin::pin!(failure(&second, "INSERT INTO t VALUES (2, 1)"));
-    let early = timeout(Duration::from_millis(200), &mut waiting).await;
-    assert!(early.is_err(), "the statement must wait");
+    run_until_blocked(&server, &mut waiting).await;
     rows(&first, "COMMIT").await.unwrap();
     assert_eq!(waiting.await, "23505");
     server.stop().await;
@@ -208,8 +218,7 @@ async fn definitions_wait_for_actions_of_foreign_keys() {
         .unwrap();
     let delete = failure(&second, "DELETE FROM parent WHERE id = 1");
     let mut delete = std::pin::pin!(delete);
-    let early = timeout(Duration::from_millis(200), &mut delete).await;
-    assert!(early.is_err(), "the statement must wait");
+    run_until_blocked(&server, &mut delete).await;
     rows(&first, "COMMIT").await.unwrap();
     assert_eq!(delete.await, "23505");
     server.stop().await;

@@ -6,7 +6,7 @@
 //! Then run `make oracle`, or only this recorder:
 //!
 //! ```text
-//! scripts/postgres.sh cargo test -p pyralog-session --test sessions -- --ignored record_errors
+//! scripts/postgres.sh make t P=session T=sessions F=record_errors FLAGS=--run-ignored=only
 //! ```
 
 use std::fmt::Write as _;
@@ -128,6 +128,6 @@ async fn record_errors() {
         let answer = ask(&client, &sql).await;
         writeln!(content, "{}", serde_json::to_string(&answer).unwrap()).unwrap();
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/errors.jsonl");
+    let path = Path::new("testdata/errors.jsonl");
     std::fs::write(path, content).unwrap();
 }

@@ -5,11 +5,11 @@
 //! an answer. Then run `make oracle`, or only this recorder:
 //!
 //! ```text
-//! scripts/postgres.sh cargo test -p pyralog-session --test sessions -- --ignored record_privileges
+//! scripts/postgres.sh make t P=session T=sessions F=record_privileges FLAGS=--run-ignored=only
 //! ```
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use tokio_postgres::{Client, Config, NoTls};
 
@@ -32,7 +32,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
 ];
 
 fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/privileges.txt")
+    PathBuf::from("testdata/privileges.txt")
 }
 
 /// Runs a statement, and returns its rows or its error in one line.

@@ -6,7 +6,7 @@
 //! `information_schema` and the tables, so this test is about the engine only:
 //!
 //! ```text
-//! CLIENT_STATEMENTS=… cargo test -p pyralog-sql --test queries -- --ignored client_statements
+//! CLIENT_STATEMENTS=… make t P=sql T=queries F=client_statements FLAGS=--run-ignored=only
 //! ```
 
 use std::collections::BTreeMap;

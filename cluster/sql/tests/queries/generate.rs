@@ -1,7 +1,7 @@
 //! Random expressions and queries.
 //!
 //! ```text
-//! cargo test -p pyralog-sql --test queries -- --ignored generate_statements
+//! make t P=sql T=queries F=generate_statements FLAGS=--run-ignored=only
 //! ```
 //!
 //! writes them into `testdata/queries/random_*.txt`; then record the answers as `record.rs` says.

@@ -4,14 +4,14 @@
 //! line is a query, and behind a tab what PostgreSQL answers, as JSON: `[types, rows]`, or an
 //! SQLSTATE. To add a query, add a line without answer and run `make oracle`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::Value;
 
 use crate::server::Server;
 
 pub(crate) fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/queries")
+    PathBuf::from("testdata/queries")
 }
 
 /// Returns all test files.

@@ -36,7 +36,7 @@ pub(crate) fn is_same(query: &str, found: &Value, expected: &Value) -> bool {
 
 /// Returns the queries that may differ; the file gives the reasons.
 fn exceptions() -> BTreeSet<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/exceptions.txt");
+    let path = Path::new("testdata/exceptions.txt");
     let content = std::fs::read_to_string(path).unwrap();
     let lines = content.lines();
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));

@@ -45,7 +45,7 @@ fn cells_and_keys_match_the_golden_file() {
         types.insert(name);
     }
     if std::env::var_os("PYRALOG_WRITE_GOLDEN").is_some() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/golden.txt");
+        let path = "testdata/golden.txt";
         std::fs::write(path, actual).unwrap();
         return;
     }

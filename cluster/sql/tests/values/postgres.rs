@@ -124,7 +124,7 @@ fn check_file(lines: &str) -> (usize, Vec<String>) {
 
 #[test]
 fn text_and_order_match_postgresql() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/postgres");
+    let folder = Path::new("testdata/postgres");
     let mut accepted = 0;
     let mut differences = Vec::new();
     for file in std::fs::read_dir(folder).unwrap() {

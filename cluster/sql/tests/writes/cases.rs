@@ -5,7 +5,7 @@
 
 use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use pyralog_sql::SqlError;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
 ];
 
 fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/writes/cases.txt")
+    PathBuf::from("testdata/writes/cases.txt")
 }
 
 /// Returns an answer in the form of the files.

@@ -3,7 +3,7 @@
 //! They belong to others, so they are not a part of the repository. To check recorded ones:
 //!
 //! ```text
-//! PYRALOG_CLIENT_STATEMENTS=folder cargo test -p pyralog-sql --test writes -- --ignored client
+//! PYRALOG_CLIENT_STATEMENTS=folder make t P=sql T=writes F=client FLAGS=--run-ignored=only
 //! ```
 //!
 //! A file `schema.sql` has the tables that exist at the beginning. In each file `*.txt`, a statement

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
+use pyralog_harness::scaled;
 use serde_json::Value;
 
 use crate::cases::to_json;
@@ -98,8 +99,13 @@ fn is_same(statement: &str, found: &str, expected: &str) -> bool {
 
 impl Sessions {
     fn path(&self) -> PathBuf {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/writes");
+        let folder = Path::new("testdata/writes");
         folder.join(self.file)
+    }
+
+    /// Returns the number of sessions that this tier compares.
+    fn seed_count(&self) -> u64 {
+        scaled(self.count / 8, self.count).min(self.count)
     }
 
     /// Runs a session and compares its answers.
@@ -129,7 +135,7 @@ impl Sessions {
         differences
     }
 
-    /// Runs all sessions on all cores. Returns the number of statements and the differences.
+    /// Runs the sessions on all cores. Returns the number of statements and the differences.
     fn differences(&self) -> (usize, Vec<Difference>) {
         let content = std::fs::read_to_string(self.path()).unwrap();
         let sessions: Vec<Vec<&str>> = content
@@ -137,7 +143,8 @@ impl Sessions {
             .map(|session| session.lines().collect())
             .collect();
         assert_eq!(sessions.len(), usize::try_from(self.count).unwrap());
-        let queue = Mutex::new((0..self.count).zip(&sessions));
+        let sessions = &sessions[..usize::try_from(self.seed_count()).unwrap()];
+        let queue = Mutex::new((0..).zip(sessions));
         let differences = Mutex::new(Vec::new());
         in_parallel(|_| {
             while let Some((seed, answers)) = next(&queue) {
@@ -151,10 +158,11 @@ impl Sessions {
         (count, differences)
     }
 
-    /// Compares all sessions with the recorded answers.
+    /// Compares the sessions with the recorded answers.
     pub(crate) fn check(&self) {
         let (count, differences) = self.differences();
         let mut exceptions = self.exceptions.to_vec();
+        exceptions.retain(|known| known.0 < self.seed_count());
         let mut report = String::new();
         let mut failures = 0;
         for difference in differences {

@@ -31,7 +31,7 @@ enum Suite {
 impl Suite {
     fn folder(self) -> PathBuf {
         let folder = std::env::var_os("PYRALOG_SQLLOGICTEST");
-        let folder = folder.expect("make sqllogictest sets PYRALOG_SQLLOGICTEST");
+        let folder = folder.expect("`make t` sets PYRALOG_SQLLOGICTEST");
         Path::new(&folder).join(match self {
             Self::Sqlite => "sqlite",
             Self::DataFusion => "datafusion",
@@ -150,7 +150,7 @@ fn run(suite: Suite, record: &Record, database: &mut Database) -> Result<(), Str
 
 /// Reads the records that fail: in each line of the file, a file of the suites and a line in it.
 fn exceptions() -> BTreeMap<String, bool> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/suites.txt");
+    let path = Path::new("testdata/suites.txt");
     let content = std::fs::read_to_string(path).unwrap();
     let lines = content.lines();
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -251,7 +251,6 @@ fn sqlite_suite_passes() {
 }
 
 #[test]
-#[ignore = "reads files that make sqllogictest downloads"]
 fn datafusion_suite_passes() {
     run_suite(Suite::DataFusion, Mode::Local);
 }
@@ -263,7 +262,6 @@ fn sqlite_suite_passes_in_a_shared_database() {
 }
 
 #[test]
-#[ignore = "reads files that make sqllogictest downloads"]
 fn datafusion_suite_passes_in_a_shared_database() {
     run_suite(Suite::DataFusion, Mode::Shared);
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use pyralog_crashes::{Image, Journal, Mark, Recording, Scratch, Seed};
+use pyralog_harness::scaled;
 use pyralog_primitives::{BlockId, Height};
 use pyralog_store::{Options, Store};
 
@@ -118,10 +119,9 @@ struct RecordedRun {
     acknowledged_at_checkpoint: usize,
 }
 
-/// Returns the number of disk images to test; `PYRALOG_CRASHES` overrides it.
+/// Returns the number of disk images to test.
 fn image_count() -> usize {
-    let asked = std::env::var("PYRALOG_CRASHES");
-    asked.map_or(1_000, |count| count.parse().expect("a count of images"))
+    scaled(100, 1_000)
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use pyralog_crashes::process::{role, send_message, start};
+use pyralog_harness::scaled;
 use pyralog_primitives::Height;
 use pyralog_store::Store;
 
@@ -22,8 +23,7 @@ const LARGE: ChainLimits = ChainLimits {
 const BLOCKS: usize = 100_000;
 
 fn round_count() -> u64 {
-    let asked = std::env::var("PYRALOG_KILLS");
-    asked.map_or(20, |count| count.parse().expect("a count of kills"))
+    scaled(4, 20)
 }
 
 #[test]

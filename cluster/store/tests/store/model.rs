@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_harness::scaled;
 use pyralog_primitives::{Height, StateRoot};
 use pyralog_store::{
     CommitError, HistoryError, InitializeError, PruneError, RollbackError, TreeError,
@@ -12,7 +13,7 @@ use crate::history::{Scope, compare};
 
 #[test]
 fn store_matches_the_model_after_random_operations() {
-    for seed in 0..6 {
+    for seed in 0..scaled(1, 6) {
         let dir = tempfile::tempdir().unwrap();
         let mut chain = Chain::new(seed, SMALL);
         let mut store = new_store(dir.path(), &chain);

@@ -63,7 +63,7 @@ COPY log TO STDOUT (FORMAT csv);
 #[tokio::test]
 async fn psycopg_works() {
     let server = TestServer::start().await;
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/wire/client.py");
+    let script = Path::new("tests/wire/client.py");
     let port = server.address.port().to_string();
     let output = run(Command::new("python3").arg(script).arg(port)).await;
     assert_eq!(output, "ok\n");

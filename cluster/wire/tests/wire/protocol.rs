@@ -1,13 +1,9 @@
 //! Rules of the protocol that drivers rely on. pgwire's own handlers break most of them.
 
-use std::time::Duration;
-
 use futures::StreamExt as _;
-use pyralog_wire::{Authentication, Settings};
 
-use crate::raw::{RawClient, bind, code, execute, message, parse, query, sync};
+use crate::raw::{RawClient, bind, code, execute, message, parse, query, startup, sync};
 use crate::server::{TestServer, within};
-use crate::session::Database;
 
 #[tokio::test]
 async fn row_limit_does_not_allocate() {
@@ -130,20 +126,24 @@ async fn number_of_formats_must_match() {
 
 #[tokio::test]
 async fn cancel_does_not_drop_a_commit() {
-    let database = Database {
-        commit_time: Duration::from_millis(300),
-        ..Database::default()
-    };
-    let server = TestServer::with(Settings::new(Authentication::Trust), database).await;
-    let client = server.connect().await;
-    let token = client.cancel_token();
-    let insert = client.simple_query("INSERT INTO log VALUES ('a', 1)");
-    let cancel = async {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        token.cancel_query(tokio_postgres::NoTls).await.unwrap();
-    };
-    let (inserted, ()) = within(futures::future::join(insert, cancel)).await;
-    inserted.unwrap();
+    /// Length and code of a `CancelRequest`.
+    const CANCEL_HEADER: &[u8] = b"\0\0\0\x10\x04\xd2\x16\x2e";
+    let server = TestServer::start().await;
+    let mut client = RawClient::open(server.address).await;
+    client.send(&startup("user\0alice\0")).await;
+    let replies = client.until_ready().await;
+    let (_, key) = replies.iter().find(|reply| reply.0 == 'K').unwrap();
+    let commit_lock = server.database.commit_lock.lock().await;
+    client.send(&query("INSERT INTO log VALUES ('a', 1)")).await;
+    within(server.database.commit_started.notified()).await;
+    let mut canceler = RawClient::open(server.address).await;
+    canceler
+        .send(&[CANCEL_HEADER, key.as_slice()].concat())
+        .await;
+    // The server closes this connection after it has delivered the request.
+    assert_eq!(canceler.receive().await, None);
+    drop(commit_lock);
+    assert_eq!(client.types(&[]).await, "CZI");
     assert_eq!(server.database.rows.lock().unwrap().len(), 1);
 }
 

@@ -36,8 +36,10 @@ pub(crate) type Row = Vec<Datum>;
 pub(crate) struct Database {
     pub(crate) rows: Mutex<Vec<Row>>,
     pub(crate) users: BTreeMap<String, ScramVerifier>,
-    /// Time that a commit takes.
-    pub(crate) commit_time: Duration,
+    /// Notified when a commit starts.
+    pub(crate) commit_started: tokio::sync::Notify,
+    /// Commits wait while a test holds this lock.
+    pub(crate) commit_lock: tokio::sync::Mutex<()>,
     pub(crate) open_sessions: AtomicUsize,
 }
 
@@ -234,7 +236,8 @@ impl TestSession {
     async fn commit(&mut self) -> Result<(), SqlError> {
         self.status = TransactionStatus::Idle;
         let written = std::mem::take(&mut self.written);
-        tokio::time::sleep(self.database.commit_time).await;
+        self.database.commit_started.notify_one();
+        drop(self.database.commit_lock.lock().await);
         if written.iter().any(|row| row[0] == text("late")) {
             let message = "duplicate key value violates unique constraint \"log_key\"";
             return Err(SqlError::new("23505", message));

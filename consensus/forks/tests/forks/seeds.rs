@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use pyralog_genesis::{Consensus, ConsensusKind};
+use pyralog_harness::scaled;
 
 use crate::fixtures::{Random, consensus, key};
 use crate::network::{Fault, Network};
@@ -108,22 +109,22 @@ fn sweep(kind: ConsensusKind, seeds: Range<u64>) {
 
 #[test]
 fn pow_is_safe_and_live() {
-    sweep(ConsensusKind::Pow, 0..300);
+    sweep(ConsensusKind::Pow, 0..scaled(30, 300));
 }
 
 #[test]
 fn pos_is_safe_and_live() {
-    sweep(ConsensusKind::Pos, 0..300);
+    sweep(ConsensusKind::Pos, 0..scaled(30, 300));
 }
 
 #[test]
 fn pow_pos_is_safe_and_live() {
-    sweep(ConsensusKind::PowPos, 0..300);
+    sweep(ConsensusKind::PowPos, 0..scaled(30, 300));
 }
 
 #[test]
 fn pos_pow_fallback_is_safe_and_live() {
-    sweep(ConsensusKind::PosPowFallback, 0..300);
+    sweep(ConsensusKind::PosPowFallback, 0..scaled(30, 300));
 }
 
 #[test]

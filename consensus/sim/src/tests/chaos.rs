@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use pyralog_harness::scaled;
+
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::byzantine::Misconduct;
 use crate::{Coverage, FaultKind, Landmark, Options, Protocol, Seed, Signatures, Simulation};
@@ -57,25 +59,25 @@ const NOT_IN_TENDERMINT: &[FaultKind] = &[FaultKind::Twins, FaultKind::HiddenPre
 
 #[test]
 fn pbft_keeps_all_invariants_with_four_validators() {
-    let coverage = sweep(&PBFT, 4, Signatures::Hashes, 0..300);
+    let coverage = sweep(&PBFT, 4, Signatures::Hashes, 0..scaled(40, 300));
     assert_all_exercised(&coverage, BY_SCRIPT);
 }
 
 #[test]
 fn pbft_keeps_all_invariants_with_seven_validators() {
-    let coverage = sweep(&PBFT, 7, Signatures::Hashes, 0..100);
+    let coverage = sweep(&PBFT, 7, Signatures::Hashes, 0..scaled(20, 100));
     assert_all_exercised(&coverage, BY_SCRIPT);
 }
 
 #[test]
 fn tendermint_keeps_all_invariants_with_four_validators() {
-    let coverage = sweep(&TENDERMINT, 4, Signatures::Hashes, 0..300);
+    let coverage = sweep(&TENDERMINT, 4, Signatures::Hashes, 0..scaled(40, 300));
     assert_all_exercised(&coverage, NOT_IN_TENDERMINT);
 }
 
 #[test]
 fn tendermint_keeps_all_invariants_with_seven_validators() {
-    let coverage = sweep(&TENDERMINT, 7, Signatures::Hashes, 0..100);
+    let coverage = sweep(&TENDERMINT, 7, Signatures::Hashes, 0..scaled(20, 100));
     assert_all_exercised(&coverage, NOT_IN_TENDERMINT);
 }
 
@@ -98,12 +100,12 @@ fn check_raft(validators: usize, seeds: Range<u64>) {
 
 #[test]
 fn raft_keeps_all_invariants_with_three_validators() {
-    check_raft(3, 0..300);
+    check_raft(3, 0..scaled(40, 300));
 }
 
 #[test]
 fn raft_keeps_all_invariants_with_five_validators() {
-    check_raft(5, 0..300);
+    check_raft(5, 0..scaled(40, 300));
 }
 
 #[test]
@@ -125,8 +127,8 @@ fn engines_keep_all_invariants_with_real_signatures() {
 #[test]
 fn engines_keep_all_invariants_with_any_number_of_validators() {
     for validators in [1, 2, 3, 5, 10, 13] {
-        sweep(&PBFT, validators, Signatures::Hashes, 0..5);
-        sweep(&TENDERMINT, validators, Signatures::Hashes, 0..5);
-        sweep(&RAFT, validators, Signatures::Hashes, 0..5);
+        sweep(&PBFT, validators, Signatures::Hashes, 0..scaled(1, 5));
+        sweep(&TENDERMINT, validators, Signatures::Hashes, 0..scaled(1, 5));
+        sweep(&RAFT, validators, Signatures::Hashes, 0..scaled(1, 5));
     }
 }

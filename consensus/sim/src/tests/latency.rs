@@ -1,5 +1,6 @@
 //! Latency of the engines in message delays, without faults except crashes.
 
+use pyralog_harness::scaled;
 use pyralog_primitives::{Height, Round};
 
 use super::protocols::{PBFT, RAFT, TENDERMINT, VOTE_TIMEOUT_MILLIS};
@@ -16,8 +17,13 @@ fn run<P: Protocol>(protocol: &P, validators: usize, crashed: usize, seed: u64) 
     }
 }
 
+/// Returns how many of the four network sizes run. The two largest take minutes.
+fn size_count() -> usize {
+    scaled(2, 4)
+}
+
 fn check_three_delays<P: Protocol>(protocol: &P) {
-    for validators in [4, 16, 64, 100] {
+    for validators in [4, 16, 64, 100].into_iter().take(size_count()) {
         let outcome = run(protocol, validators, 0, 1);
         let expected = Span::new(3 * DELAY.get());
         for finality in &outcome.block_latencies {
@@ -37,7 +43,8 @@ fn format_delays(span: Span) -> String {
 /// propose timeouts, it takes at most five delays plus a vote timeout for each crashed proposer.
 fn check_crashed_third<P: Protocol>(protocol: &P, more: u64) {
     let mut late_count = 0;
-    for (validators, crashed, seeds) in [(4, 1, 20), (16, 5, 10), (64, 21, 2), (100, 33, 1)] {
+    let sizes = [(4, 1, 20), (16, 5, 10), (64, 21, 2), (100, 33, 1)];
+    for (validators, crashed, seeds) in sizes.into_iter().take(size_count()) {
         let (mut spans, mut late) = (Vec::new(), 0);
         for seed in 0..seeds {
             for finality in run(protocol, validators, crashed, seed).block_latencies {

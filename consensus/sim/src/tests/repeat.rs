@@ -1,10 +1,12 @@
 //! Tests that a run is a function of its options.
 
+use pyralog_harness::scaled;
+
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::{FaultChoice, Options, Protocol, Seed, Simulation, Span};
 
 fn all_kinds_of_options() -> Vec<Options> {
-    let seeds = || (0..5).map(Seed::new);
+    let seeds = || (0..scaled(2, 5)).map(Seed::new);
     let mut list: Vec<Options> = seeds().map(|seed| Options::chaos(4, seed)).collect();
     list.extend(seeds().map(|seed| Options::twins(4, 1, seed)));
     list.push(Options::no_faults(
@@ -21,7 +23,10 @@ fn equal_options_give_equal_traces() {
     check_same_trace(&PBFT, all_kinds_of_options());
     check_same_trace(&TENDERMINT, all_kinds_of_options());
     // Raft does not tolerate twins.
-    check_same_trace(&RAFT, (0..5).map(|seed| Options::chaos(5, Seed::new(seed))));
+    check_same_trace(
+        &RAFT,
+        (0..scaled(2, 5)).map(|seed| Options::chaos(5, Seed::new(seed))),
+    );
 }
 
 fn check_same_trace<P: Protocol>(protocol: &P, runs: impl IntoIterator<Item = Options>) {

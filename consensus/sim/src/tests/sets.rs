@@ -1,21 +1,20 @@
 //! Validator sets that change at every height.
 
+use pyralog_harness::{scale, scaled};
 use pyralog_primitives::BlockCount;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::plan::Plan;
 use crate::{Coverage, Landmark, Options, Protocol, Seed, Simulation};
 
-const HEIGHT_COUNT: BlockCount = BlockCount::new(1000);
-/// Number of runs per engine.
-const RUN_COUNT: usize = 3;
-
 /// Runs networks of seven validators, two of which are Byzantine or stop permanently, with a
 /// new validator set at every height.
 fn check_changing_sets<P: Protocol>(protocol: &P) {
+    let height_count = BlockCount::new(if scale() == 0 { 100 } else { 1000 });
+    let run_count: usize = scaled(1, 3);
     let mut coverage = Coverage::default();
     let options = (0..).map(|seed| Options {
-        heights: HEIGHT_COUNT,
+        heights: height_count,
         ..Options::chaos(7, Seed::new(seed))
     });
     let fitting = options.filter(|options| {
@@ -25,16 +24,16 @@ fn check_changing_sets<P: Protocol>(protocol: &P) {
         faulty.extend(plan.stopped());
         plan.epoch_length == Some(BlockCount::new(1)) && faulty.len() == 2
     });
-    for options in fitting.take(RUN_COUNT) {
+    for options in fitting.take(run_count) {
         match Simulation::new(protocol, options).run() {
             Ok(outcome) => {
-                assert!(outcome.height.get() >= HEIGHT_COUNT.get());
+                assert!(outcome.height.get() >= height_count.get());
                 coverage.add(&outcome.coverage);
             }
             Err(violation) => panic!("{violation}"),
         }
     }
-    let heights = RUN_COUNT as u64 * HEIGHT_COUNT.get();
+    let heights = run_count as u64 * height_count.get();
     // Some random sets are equal to the previous one.
     let changes = coverage.landmark_count(Landmark::ChangedSet);
     assert!(changes >= heights - heights / 100, "{coverage}");

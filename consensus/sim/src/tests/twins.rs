@@ -1,16 +1,19 @@
 //! PBFT and Tendermint with twins: two processes with the same validator key.
 
+use pyralog_harness::scaled;
+
 use super::protocols::{PBFT, TENDERMINT};
 use crate::{Coverage, FaultKind, Invariant, Options, Protocol, Seed, Simulation};
 
-/// Runs 200 scripts. Returns the first violation, if any.
+/// Runs scripts. Returns the first violation, if any.
 fn run_scripts<P: Protocol>(
     protocol: &P,
     validators: usize,
     twins: usize,
+    script_count: u64,
 ) -> Option<crate::Violation> {
     let mut coverage = Coverage::default();
-    for seed in 0..200 {
+    for seed in 0..script_count {
         let options = Options::twins(validators, twins, Seed::new(seed));
         match Simulation::new(protocol, options).run() {
             Ok(outcome) => coverage.add(&outcome.coverage),
@@ -23,7 +26,7 @@ fn run_scripts<P: Protocol>(
 
 fn check_tolerated_twins<P: Protocol>(protocol: &P) {
     for (validators, twins) in [(4, 1), (7, 2)] {
-        if let Some(violation) = run_scripts(protocol, validators, twins) {
+        if let Some(violation) = run_scripts(protocol, validators, twins, scaled(20, 200)) {
             panic!("{violation}");
         }
     }
@@ -31,7 +34,7 @@ fn check_tolerated_twins<P: Protocol>(protocol: &P) {
 
 fn check_too_many_twins<P: Protocol>(protocol: &P) {
     for (validators, twins) in [(4, 2), (7, 3)] {
-        let violation = run_scripts(protocol, validators, twins);
+        let violation = run_scripts(protocol, validators, twins, 200);
         let violation = violation.expect("two quorums share no honest validator");
         assert_eq!(violation.invariant, Invariant::Agreement, "{violation}");
         assert!(

@@ -1,12 +1,11 @@
 //! Tests that kill nodes at random points and restart them.
 
 use pyralog_genesis::ConsensusKind;
+use pyralog_harness::scaled;
 
 use super::fuse::Fuse;
 use super::nodes::TestNetwork;
 
-/// Number of kills per engine, unless `PYRALOG_ENDS` sets another one.
-const KILL_COUNT: u32 = 40;
 /// Maximum number of steps before a node is killed: some ten heights.
 const STEP_COUNT_MAX: u64 = 150;
 
@@ -20,10 +19,7 @@ fn next_random(state: &mut u64) -> u64 {
 
 /// Kills one node after the other while transfers continue, sometimes two or all at once.
 fn kill_again_and_again(kind: ConsensusKind) {
-    let kills = std::env::var("PYRALOG_ENDS").ok();
-    let kills = kills
-        .and_then(|kills| kills.parse().ok())
-        .unwrap_or(KILL_COUNT);
+    let kills = scaled::<u32>(10, 40);
     let directory = tempfile::tempdir().unwrap();
     let mut nodes = TestNetwork::new(kind, directory.path(), 4, 4);
     nodes.start_all();

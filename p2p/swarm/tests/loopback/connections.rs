@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::{
     address, bytes, connected_pair, is_connected, next_event, peer, received, restart, settings,
-    start, wait_until,
+    start, start_on_reserved_port, wait_until,
 };
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn node_reports_its_external_address() {
 #[tokio::test]
 async fn persistent_peer_is_redialled() {
     let directory = tempdir().unwrap();
-    let one = start(settings(1, directory.path())).await;
+    let one = start_on_reserved_port(settings(1, directory.path())).await;
     let at = address(&one);
     let mut two = settings(2, directory.path());
     two.persistent_peers.push(at);

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     TestClock, WAIT_TIMEOUT, address, genesis, is_connected, peer, restart, settings, start,
-    wait_until,
+    start_on_reserved_port, wait_until,
 };
 
 const MINUTE_MS: u64 = 60 * 1_000;
@@ -68,7 +68,7 @@ async fn listen_without_accepting(at: SocketAddr) -> TcpListener {
 async fn foreign_peer_is_not_dialled_for_ten_minutes() {
     let directory = tempdir().unwrap();
     let forward = TestClock::default();
-    let one = start(settings(1, directory.path())).await;
+    let one = start_on_reserved_port(settings(1, directory.path())).await;
     let at = address(&one).socket_address;
     let begin = |number| {
         let mut settings = settings(number, &directory.path().join("other"));

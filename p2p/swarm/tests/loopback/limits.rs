@@ -6,7 +6,7 @@ use tempfile::tempdir;
 use crate::raw::{RawPeer, RawPeerEvent};
 use crate::{
     address, bytes, connected_pair, is_connected, next_event, peer, received, restart, settings,
-    start,
+    start, start_on_reserved_port,
 };
 
 /// Returns how many of `count` raw peers a node with these settings accepts.
@@ -87,7 +87,7 @@ async fn node_dials_its_target_and_all_persistent_peers() {
     for number in 2..=5 {
         others.push(start(begin(number)).await);
     }
-    let persistent = start(begin(6)).await;
+    let persistent = start_on_reserved_port(begin(6)).await;
     let at = address(&persistent);
     persistent.handle().close().await;
     drop(persistent);

@@ -98,6 +98,12 @@ async fn start(settings: SwarmSettings) -> Swarm {
     Swarm::start(settings).await.unwrap()
 }
 
+/// Starts a node on a port that no other test takes before [`restart`].
+async fn start_on_reserved_port(mut settings: SwarmSettings) -> Swarm {
+    settings.listen_addresses = vec![([127, 0, 0, 1], pyralog_harness::reserve_port()).into()];
+    start(settings).await
+}
+
 /// Starts a node on the port of a previous one, which is free once the old connections
 /// are closed.
 async fn restart(settings: SwarmSettings) -> Swarm {

@@ -19,7 +19,7 @@ use tokio_postgres::{NoTls, SimpleQueryMessage};
 use super::checker::{Checker, NodeState};
 use super::plan::FaultModel;
 use super::{ChaosOptions, NodeInfo, System};
-use crate::net::addresses::{PROXIED_PORT, SQL_PORT, Subnet, ZONE_PORT, is_free, socket};
+use crate::net::addresses::{PROXIED_PORT, SQL_PORT, SubnetClaims, ZONE_PORT, socket};
 use crate::net::process::{ProcessId, ProcessState};
 use crate::net::up::{START_TIMEOUT, create_cluster, select_program};
 use crate::net::{CheckReport, NetError};
@@ -70,10 +70,12 @@ impl Cluster {
         let directory = TempDir::with_prefix(format!("pyralog-{}-", options.net.name));
         let directory =
             directory.map_err(NetError::io("create a directory in", &std::env::temp_dir()))?;
-        let subnet = Subnet::free(&options.net.name, MEMBER_COUNT, &BTreeSet::new(), is_free);
-        let subnet = subnet.ok_or(NetError::NoFreeAddress {
-            node_count: MEMBER_COUNT.into(),
-        })?;
+        let subnet = SubnetClaims::lock().await?.claim(
+            &options.net.name,
+            MEMBER_COUNT,
+            BTreeSet::new(),
+            directory.path(),
+        )?;
         let addresses: Vec<_> = (0..MEMBER_COUNT)
             .map(|index| subnet.address(index))
             .collect();

@@ -1,5 +1,6 @@
 use std::collections::BTreeSet;
 
+use pyralog_harness::scaled;
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 
@@ -12,7 +13,7 @@ use super::trace::{columns, first_state, remaining_elements, write_step};
 use super::*;
 use crate::stark::rescue::{Columns, LEFT, RIGHT, STATE_WIDTH, State};
 use crate::stark::violations::Constraint::{Boundary, Transition};
-use crate::stark::violations::{self, Constraint, corrupt_round, instance_count};
+use crate::stark::violations::{self, Constraint, corrupt_round};
 
 /// Number of headers in a forged chain; they fill the trace without padding.
 const COUNT: usize = 4;
@@ -86,7 +87,7 @@ fn with_step(seed: u64, step: u64, rest: impl Fn(&mut Columns)) -> (Linkage, Col
 #[test]
 fn native_relation_and_air_agree_on_random_instances() {
     let mut samples = Samples::new(1);
-    let (mut truths, count) = (0, instance_count(2_000));
+    let (mut truths, count) = (0, scaled::<u32>(400, 2_000));
     for _ in 0..count {
         let (mut claim, mut headers) = {
             let count = 2 + samples.random_index(2);

@@ -6,7 +6,7 @@
 //! this crate:
 //!
 //! ```text
-//! scripts/postgres.sh cargo test -p pyralog-session --test sessions -- --ignored record
+//! scripts/postgres.sh make t P=session T=sessions F=record FLAGS=--run-ignored=only
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -59,7 +59,7 @@ const EXCEPTIONS: Exceptions = &[
 ];
 
 fn path(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/interleaved");
+    let folder = Path::new("testdata/interleaved");
     folder.join(name)
 }
 

@@ -2,6 +2,7 @@
 # Runs a command under a heading, and records its result and times for test-report.py: phase.sh TITLE COMMAND...
 set -uo pipefail
 
+[[ -z ${IS_NESTED_PHASE-} ]] || exec "${@:2}"
 printf '\n== %s\n' "$1"
 TIMEFORMAT='%0R %0U %0S'
 { times=$({ time "${@:2}" >&3 2>&4 3>&- 4>&-; } 2>&1); } 3>&1 4>&2

@@ -31,4 +31,10 @@ esac
 if [[ $package =~ ^pyralog(-mirror|-testnet)?$ && $binary != lib ]]; then
   scripts/cargo build --locked --workspace --bins
 fi
-exec scripts/nextest.sh "${selection[@]}" -- --profile one --filterset "package(=$package)" "${@:4}"
+readonly no_tests_status=4
+status=0
+scripts/nextest.sh "${selection[@]}" -- --profile one --filterset "package(=$package)" "${@:4}" || status=$?
+if ((status == no_tests_status)); then
+  echo "No test of $package matches '${*:4}'. Give a shorter part of its name, or FLAGS=--run-ignored=all." >&2
+fi
+exit "$status"

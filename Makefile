@@ -35,6 +35,10 @@ TPCH_SCALE ?= 1
 # Number of networks that `make sim` simulates.
 SIM_SEEDS ?= 20000
 
+ifneq ($(and $(P)$(T)$(F),$(filter test test-long,$(MAKECMDGOALS))),)
+$(error this target tests all crates; for one crate or test, run `make t P=… T=… F=…`)
+endif
+
 CARGO := scripts/cargo
 say = printf '\n== %s\n' "$(1)"
 
@@ -91,7 +95,7 @@ sqllogictest: ## run the SQL tests of SQLite and DataFusion (downloads them from
 oracle: ## record the results of PostgreSQL 15 for the SQL tests again
 	$(call say,Recording (about five minutes))
 	scripts/postgres.sh cluster/sql/testdata/record.sh
-	scripts/postgres.sh scripts/nextest.sh --workspace --bin pyralog-deps --test queries --test writes --test sessions --test engines -- \
+	scripts/postgres.sh scripts/nextest.sh --workspace --test queries --test writes --test sessions --test engines -- \
 		--profile one --run-ignored only --test-threads 1 record_
 
 .PHONY: sim

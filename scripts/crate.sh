@@ -25,7 +25,7 @@ fi
 case $binary in
   '') ;;
   lib) selection+=(--lib --bins) ;;
-  *) selection+=(--test "$binary" --bin pyralog-deps) ;;
+  *) selection+=(--test "$binary") ;;
 esac
 # The integration tests of these crates start the programs of other crates, which cargo does not know.
 if [[ $package =~ ^pyralog(-mirror|-testnet)?$ && $binary != lib ]]; then

@@ -5,7 +5,7 @@ set -euo pipefail
 
 # Cargo links them here again, unless it is configured to build elsewhere.
 rm -f "${@/#/$PYRALOG_TARGET/debug/}"
-scripts/phase.sh "Compiling $*" scripts/cargo build --locked --workspace --bin=pyralog-deps "${@/#/--bin=}"
+scripts/phase.sh "Compiling $*" scripts/cargo build --locked --workspace "${@/#/--bin=}"
 mkdir -p target/bin
 for program in "$@"; do
   rm -f "target/bin/$program"

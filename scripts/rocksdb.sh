@@ -27,7 +27,11 @@ rocksdb=$(source_of librocksdb-sys)
 build=$(mktemp -d)
 trap 'rm -rf "$build"' EXIT
 
-grep -vE 'build_version.cc|util/crc32c.cc' "$rocksdb/rocksdb_lib_sources.txt" | sed 's/.*/#include "&"/' >"$build/files"
+# Optional layers above the database. If our code starts to call one, the linker names the missing function.
+unused='^tools/|transaction_test|^utilities/(backup|blob_db|cache_dump|env_mirror|persistent_cache|simulator_cache'
+unused+='|sorted_run_builder|transactions/(lock|optimistic|pessimistic|transaction|write))'
+grep -vE "build_version.cc|util/crc32c.cc|$unused" "$rocksdb/rocksdb_lib_sources.txt" |
+  sed 's/.*/#include "&"/' >"$build/files"
 split --number="l/$unit_count" --numeric-suffixes --additional-suffix=.cc "$build/files" "$build/unit"
 cp "$rocksdb/build_version.cc" "$(dirname "$0")/rocksdb_crc32c.cc" "$build/"
 

@@ -12,10 +12,10 @@ use std::time::UNIX_EPOCH;
 
 use tempfile::{TempDir, tempdir};
 
-const FILES: [(&str, &str); 5] = [
+const FILES: [(&str, &str); 4] = [
     (
         "Cargo.toml",
-        "[package]\nname = \"letter\"\ndefault-run = \"letter\"\nedition = \"2024\"\n[workspace]\n",
+        "[package]\nname = \"letter\"\nedition = \"2024\"\n[workspace]\n",
     ),
     (
         "Cargo.lock",
@@ -25,7 +25,6 @@ const FILES: [(&str, &str); 5] = [
         "src/main.rs",
         "fn main() { print!(include_str!(\"letter\")) }\n",
     ),
-    ("src/bin/pyralog-deps.rs", "fn main() {}\n"),
     // The program needs no RocksDB.
     ("scripts/bootstrap.sh", "#!/bin/sh\n"),
 ];
@@ -48,7 +47,7 @@ impl Checkout {
             folder: tempdir().unwrap(),
             cache: cache.path().to_owned(),
         };
-        fs::create_dir_all(checkout.path("src/bin")).unwrap();
+        fs::create_dir_all(checkout.path("src")).unwrap();
         stdout(
             Command::new("cp")
                 .args(["-r", "../scripts", "../.gitignore"])

@@ -31,6 +31,7 @@ struct TickedGroup<Rt: AsyncRuntime> {
     raft: Raft<Types<Rt>, Applier>,
     /// Set if the group has accepted a heartbeat in this interval.
     has_heartbeat: bool,
+    needs_ticks: bool,
 }
 
 impl<Rt: AsyncRuntime> Ticker<Rt> {
@@ -47,6 +48,7 @@ impl<Rt: AsyncRuntime> Ticker<Rt> {
         let group = TickedGroup {
             raft,
             has_heartbeat: false,
+            needs_ticks: true,
         };
         self.groups().insert(id, group);
     }
@@ -71,13 +73,19 @@ impl<Rt: AsyncRuntime> Ticker<Rt> {
         for group in self.groups().values_mut() {
             let is_leader = group.raft.metrics().borrow_watched().state == ServerState::Leader;
             let has_heartbeat = std::mem::take(&mut group.has_heartbeat);
-            let needs_ticks = !is_leader && !has_heartbeat;
-            group.raft.runtime_config().tick(needs_ticks);
+            group.needs_ticks = !is_leader && !has_heartbeat;
+            group.raft.runtime_config().tick(group.needs_ticks);
             if is_leader {
                 leaders.push(group.raft.clone());
             }
         }
         leaders
+    }
+
+    /// Reports whether the ticks of all groups are suspended.
+    #[cfg(test)]
+    pub(crate) fn is_idle(&self) -> bool {
+        self.groups().values().all(|group| !group.needs_ticks)
     }
 
     /// Runs the timer until it is dropped.

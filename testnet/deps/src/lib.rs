@@ -3,7 +3,4 @@
 //! Cargo compiles a package with the features that the *selected* crates need, so each selection of crates would
 //! compile its own variant of many packages. Every development build selects this crate too, and so gets one variant.
 //!
-//! A build that names its targets must name this crate's program too. With `lto = "off"`, cargo compiles a
-//! dependency of a macro differently if a selected target also links it, and then everything that uses the macro.
-//!
 //! Invariants, which `tidy` checks: the list is complete, and no crate depends on this one.

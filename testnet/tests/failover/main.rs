@@ -3,7 +3,7 @@
 //! The signing member is killed, paused or partitioned from the other two, again and again. An observer is a
 //! peer of every node, and compares all signatures of the key.
 //!
-//! By default the network has two validators, so that the chain halts with each fault, and the next leader
+//! In a network of two validators, the chain halts with each fault, and the next leader
 //! continues in the round of the last one. Only the replicated files keep it from double-signing there.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
@@ -21,9 +21,6 @@ use pyralog_testnet::{TestRng, with_wait_timeout};
 use tokio::time::sleep;
 
 use crate::network::{FailoverNet, MEMBER_COUNT};
-
-/// Number of validators, unless `PYRALOG_VALIDATORS` sets another one.
-const VALIDATOR_COUNT: usize = 2;
 
 /// Fault of the signing member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,18 +48,21 @@ struct Takeover {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tendermint_validator_fails_over_without_double_signing() {
-    fail_over_repeatedly(ConsensusKind::Tendermint).await;
+    fail_over_repeatedly(ConsensusKind::Tendermint, 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pbft_validator_fails_over_without_double_signing() {
-    fail_over_repeatedly(ConsensusKind::Pbft).await;
+    fail_over_repeatedly(ConsensusKind::Pbft, 2).await;
 }
 
-async fn fail_over_repeatedly(engine: ConsensusKind) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn validator_fails_over_while_the_chain_advances() {
+    fail_over_repeatedly(ConsensusKind::Tendermint, 4).await;
+}
+
+async fn fail_over_repeatedly(engine: ConsensusKind, validator_count: usize) {
     let mut rng = TestRng::from_environment();
-    let validator_count =
-        std::env::var("PYRALOG_VALIDATORS").map_or(VALIDATOR_COUNT, |text| text.parse().unwrap());
     let fault_count = scaled(FAULTS.len(), 5);
     let mut net = FailoverNet::start(engine, validator_count).await;
     let mut takeovers = Vec::new();

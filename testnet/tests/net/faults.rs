@@ -83,19 +83,11 @@ async fn chain_halts_without_a_quorum_and_check_reports_it() {
             }
             // A block that was being decided when the validators were killed may still
             // become final.
-            let mut last = None;
-            eventually("the last block is final", async || {
-                let now = client(&test.net, "validator-0")
-                    .node_status()
-                    .await
-                    .unwrap();
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                last.replace(now.height)
-                    .filter(|before| *before == now.height)
+            let report = eventually("the last block is final", async || {
+                let report = test.net.check(Duration::from_secs(10)).await.unwrap();
+                (!report.has_passed()).then_some(report)
             })
             .await;
-            let report = test.net.check(Duration::from_secs(10)).await.unwrap();
-            assert!(!report.has_passed(), "{report}");
             let wrong = report
                 .results()
                 .iter()

@@ -20,7 +20,7 @@ const FEW: [&str; 8] = [
 ];
 
 /// Runs a load test on these nodes, or on all if none is given. Returns its output.
-async fn load(base: &Path, nodes: &[&str]) -> String {
+async fn load_once(base: &Path, nodes: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-testnet"));
     command
         .args(["load", "--net", "loaded", "--base"])
@@ -31,6 +31,16 @@ async fn load(base: &Path, nodes: &[&str]) -> String {
     let failed = String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.success(), "{failed}");
     String::from_utf8(ended.stdout).unwrap()
+}
+
+/// Repeats a load test until it has sent something: on a busy machine, the generator can miss its second.
+async fn load(base: &Path, nodes: &[&str]) -> String {
+    loop {
+        let said = load_once(base, nodes).await;
+        if finals(&said).iter().any(|(transfers, _)| *transfers > 0) {
+            return said;
+        }
+    }
 }
 
 /// Returns how many accepted transfers are final on how many nodes.

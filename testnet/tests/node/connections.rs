@@ -1,7 +1,5 @@
 //! Limits on connections and subscriptions, and the memory that they use.
 
-use std::time::Duration;
-
 use pyralog_api::{Hex, PyralogClient};
 use pyralog_primitives::Nonce;
 use pyralog_testnet::{Account, NodeCommand, NodeProcess, Sandbox, eventually};
@@ -14,7 +12,7 @@ use crate::wire::{WebSocket, exchange, get, parse_error, post};
 const MEMORY_GROWTH_MAX: u64 = 200 * 1024 * 1024;
 
 /// Waits until the node serves exactly this many RPC connections.
-async fn wait_for_connection_count(node: &NodeProcess, count: usize) {
+pub(crate) async fn wait_for_connection_count(node: &NodeProcess, count: usize) {
     let expected = format!("pyralog_rpc_connections {count}");
     eventually(&expected, async || {
         let page = get(node.metrics(), "/metrics").await.body;
@@ -154,9 +152,11 @@ async fn connections_above_the_limit_wait_until_others_close() {
     wait_for_connection_count(&node, 16).await;
     let client = node.client();
     let asking = tokio::spawn(async move { client.node_status().await });
-    // Gives a wrong response the time to arrive; a correct node waits however long it is.
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    assert!(!asking.is_finished(), "the connection limit is reached");
+    // The node has the time to answer many other requests.
+    for _ in 0..50 {
+        wait_for_connection_count(&node, 16).await;
+        assert!(!asking.is_finished(), "the connection limit is reached");
+    }
     drop(silent);
     asking.await.unwrap().unwrap();
     assert_eq!(node.stop().await.code, Some(0));

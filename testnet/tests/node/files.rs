@@ -6,6 +6,7 @@ use pyralog_testnet::{Account, NodeCommand, Sandbox};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::connections::wait_for_connection_count;
 use crate::hostile::pay;
 use crate::wire::get;
 
@@ -33,13 +34,16 @@ async fn connections_leave_file_descriptors_for_the_store() {
         let Ok(stream) = connected.await else { break };
         silent.push(stream.unwrap());
     }
+    let log = node.stderr();
+    let (_, served) = log.split_once("served=").expect(&log);
+    let served = served.split_whitespace().next().unwrap().parse().unwrap();
     for _ in 0..CHECK_COUNT {
+        wait_for_connection_count(&node, silent.len().min(served)).await;
         let open = node.open_files();
         assert!(
             open + FREE_FILES_MIN <= OPEN_FILES_MAX,
             "{open} of {OPEN_FILES_MAX} files are open"
         );
-        tokio::time::sleep(Duration::from_millis(100)).await;
     }
     // Health checks still work.
     let page = get(node.metrics(), "/livez").await;

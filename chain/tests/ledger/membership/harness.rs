@@ -106,15 +106,13 @@ impl Harness {
             let index = usize::try_from(proposal.get() - 1).unwrap();
             self.model.proposals[index].state.status == ProposalStatus::Voting
         };
-        for (key, found) in self.network.store.0.borrow().iter() {
+        for (key, found) in without_journals(&self.network.store.0.borrow()) {
             match key {
                 // Other tests cover missed blocks, transitions and the journal of block ids. The totals of proposals cover
                 // the running tallies.
                 StateKey::MissedBlocks { .. }
                 | StateKey::ValidatorSetTransition { .. }
                 | StateKey::Journal { .. }
-                | StateKey::JournalEntry { .. }
-                | StateKey::JournalNode { .. }
                 | StateKey::Tally { .. }
                 | StateKey::Config
                 | StateKey::ValidatorSets => continue,
@@ -159,7 +157,7 @@ impl Harness {
     fn check_supply(&self) {
         let economy = self.network.economy();
         let mut sum = economy.treasury.get() + economy.deposits.get() + economy.burned.get();
-        for (key, value) in self.network.store.0.borrow().iter() {
+        for (key, value) in without_journals(&self.network.store.0.borrow()) {
             match key {
                 StateKey::Chain => sum += ChainState::decode(value).unwrap().burned.get(),
                 StateKey::Account { .. } => {
@@ -181,6 +179,20 @@ impl Harness {
         }
         assert_eq!(sum, economy.issued.get(), "height {}", self.model.height);
     }
+}
+
+/// Returns the state without the entries and nodes of journals, which grow with each block.
+fn without_journals<V>(state: &BTreeMap<StateKey, V>) -> impl Iterator<Item = (&StateKey, &V)> {
+    let is_other = |(key, _): &(&StateKey, &V)| {
+        !matches!(
+            key,
+            StateKey::JournalEntry { .. } | StateKey::JournalNode { .. }
+        )
+    };
+    // They are adjacent in the order of keys.
+    let before: Vec<_> = state.iter().take_while(is_other).collect();
+    let after = state.iter().rev().take(state.len() - before.len());
+    before.into_iter().chain(after.take_while(is_other))
 }
 
 fn result_of(receipt: &Receipt) -> TransactionResult {

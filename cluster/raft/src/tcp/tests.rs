@@ -411,8 +411,9 @@ async fn idle_groups_commit_after_the_loss_of_a_member() {
     let dir = tempfile::tempdir().unwrap();
     let (nodes, members) = start_nodes(dir.path()).await;
     let ids = start_groups(&nodes, &members, 6).await;
-    // The followers suspend their ticks meanwhile.
-    sleep(Duration::from_secs(2)).await;
+    while !nodes.iter().all(|node| node.host.0.ticker.is_idle()) {
+        sleep(Duration::from_millis(20)).await;
+    }
     lose_a_member(nodes, &ids).await;
 }
 

@@ -177,10 +177,9 @@ async fn statement_timeout_ends_computations_and_waits() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path()).await;
     let (first, second) = (server.connect().await, server.connect().await);
-    rows(&first, "SET statement_timeout = '100ms'")
-        .await
-        .unwrap();
-    let endless = "SELECT count(*) FROM generate_series(1, 1000000000)";
+    // The failure also rolls back the setting, so no other statement can time out.
+    let endless =
+        "SET statement_timeout = '100ms'; SELECT count(*) FROM generate_series(1, 1000000000)";
     assert_eq!(failure(&first, endless).await, "57014");
     rows(
         &second,
@@ -188,13 +187,9 @@ async fn statement_timeout_ends_computations_and_waits() {
     )
     .await
     .unwrap();
-    assert_eq!(failure(&first, "SELECT pg_advisory_lock(1)").await, "57014");
-    rows(
-        &first,
-        "SET statement_timeout = 0; SET lock_timeout = '100ms'",
-    )
-    .await
-    .unwrap();
+    let wait = "SET statement_timeout = '100ms'; SELECT pg_advisory_lock(1)";
+    assert_eq!(failure(&first, wait).await, "57014");
+    rows(&first, "SET lock_timeout = '100ms'").await.unwrap();
     assert_eq!(failure(&first, "SELECT pg_advisory_lock(1)").await, "55P03");
     server.stop().await;
 }

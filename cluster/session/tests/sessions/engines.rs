@@ -110,13 +110,13 @@ async fn large_reads_end_with_their_timeout() {
     let server = Server::start(dir.path()).await;
     let client = server.connect().await;
     rows(&client, SCHEMA).await.unwrap();
-    let set = "SET pyralog.engine = 'datafusion'; SET statement_timeout = '200ms'";
+    let set = "SET pyralog.engine = 'datafusion'";
     rows(&client, set).await.unwrap();
-    // This would count more than 10^12 rows.
-    let endless = "SELECT count(*) FROM orders a JOIN orders b USING (customer_id)
+    // This would count more than 10^12 rows. Its failure rolls back the setting.
+    let endless = "SET statement_timeout = '200ms';
+        SELECT count(*) FROM orders a JOIN orders b USING (customer_id)
         JOIN orders c USING (customer_id) JOIN orders d USING (customer_id)";
     assert_eq!(failure(&client, endless).await, "57014");
-    rows(&client, "RESET statement_timeout").await.unwrap();
     let next = rows(&client, "SELECT count(*) FROM customers").await;
     assert_eq!(next.unwrap(), "100");
     server.stop().await;

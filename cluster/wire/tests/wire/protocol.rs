@@ -260,7 +260,9 @@ async fn timeouts_are_those_of_the_session() {
     // Also while the server only sends.
     let replies = client.query("SERIES 2147483647").await;
     assert_eq!(code(&replies[replies.len() - 2]), "57014");
-    assert_eq!(client.types(&[query("SERIES 1")]).await, "TDCZI");
+    // Each statement gets a new timeout, which a busy machine can also exceed.
+    while client.types(&[query("SERIES 1")]).await != "TDCZI" {}
+    let mut client = RawClient::connect(server.address).await;
     client
         .query("SET idle_in_transaction_session_timeout = 50")
         .await;

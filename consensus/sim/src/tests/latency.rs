@@ -1,7 +1,7 @@
 //! Latency of the engines in message delays, without faults except crashes.
 
 use pyralog_harness::scaled;
-use pyralog_primitives::{Height, Round};
+use pyralog_primitives::{BlockCount, Height, Round};
 
 use super::protocols::{PBFT, RAFT, TENDERMINT, VOTE_TIMEOUT_MILLIS};
 use crate::{Options, Outcome, Protocol, Seed, Simulation, Span};
@@ -10,20 +10,19 @@ const DELAY: Span = Span::from_millis(20);
 const VOTE_TIMEOUT: Span = Span::from_millis(VOTE_TIMEOUT_MILLIS);
 
 fn run<P: Protocol>(protocol: &P, validators: usize, crashed: usize, seed: u64) -> Outcome {
-    let options = Options::no_faults(validators, crashed, DELAY, Seed::new(seed));
+    let mut options = Options::no_faults(validators, crashed, DELAY, Seed::new(seed));
+    if validators >= 64 {
+        // Each height takes a second.
+        options.heights = BlockCount::new(scaled(2, options.heights.get()));
+    }
     match Simulation::new(protocol, options).run() {
         Ok(outcome) => outcome,
         Err(violation) => panic!("{violation}"),
     }
 }
 
-/// Returns how many of the four network sizes run. The two largest take minutes.
-fn size_count() -> usize {
-    scaled(2, 4)
-}
-
 fn check_three_delays<P: Protocol>(protocol: &P) {
-    for validators in [4, 16, 64, 100].into_iter().take(size_count()) {
+    for validators in [4, 16, 64, 100] {
         let outcome = run(protocol, validators, 0, 1);
         let expected = Span::new(3 * DELAY.get());
         for finality in &outcome.block_latencies {
@@ -44,7 +43,7 @@ fn format_delays(span: Span) -> String {
 fn check_crashed_third<P: Protocol>(protocol: &P, more: u64) {
     let mut late_count = 0;
     let sizes = [(4, 1, 20), (16, 5, 10), (64, 21, 2), (100, 33, 1)];
-    for (validators, crashed, seeds) in sizes.into_iter().take(size_count()) {
+    for (validators, crashed, seeds) in sizes {
         let (mut spans, mut late) = (Vec::new(), 0);
         for seed in 0..seeds {
             for finality in run(protocol, validators, crashed, seed).block_latencies {

@@ -14,7 +14,7 @@ help test-tools run testnet sim chaos reproduce docs deny: private SHELL := /usr
 P :=
 T :=
 F :=
-# Part of the long tier, such as 3/16: `make test` adds it, and `make test-long` runs only it.
+# Part of the long tier, such as 3/32: `make test` adds it, and `make test-long` runs only it.
 SHARE :=
 # `make install` puts the programs into PREFIX/bin.
 PREFIX ?= $(HOME)/.local

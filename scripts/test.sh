@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Runs a tier of tests. Continues after a failure, and reports all failures at the end.
 #
-#   test.sh short [SHARE]   lints and the short tier; then SHARE, such as 3/16, of the long tier
+#   test.sh short [SHARE]   lints and the short tier; then SHARE, such as 3/32, of the long tier
 #   test.sh long [SHARE]    the long tier, or a share of it
 set -euo pipefail
 
 tier=$1 share=${2-}
 if [[ -n $share ]] && ! { [[ $share =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] && ((BASH_REMATCH[1] <= BASH_REMATCH[2])); }; then
-  echo "error: SHARE='$share' is not a share; write 3/16 for the third of 16" >&2
+  echo "error: SHARE='$share' is not a share; write 3/32 for the third of 32" >&2
   exit 2
 fi
 
@@ -40,7 +40,7 @@ packages_with_doctests() {
 
 scripts/console-verifier.sh "$PYRALOG_CONSOLE_VERIFIER" --required
 rm -f target/nextest/*/junit.xml
-scripts/phase.sh "Compiling programs and tests" scripts/cargo build --locked --workspace --bins --tests --keep-going
+scripts/phase.sh "Compiling programs and tests" scripts/cargo build --locked --workspace --lib --bins --tests --keep-going
 
 if [[ $tier == short ]]; then
   phase "Checking that make run and make t compile nothing" bash -c check_build_is_shared

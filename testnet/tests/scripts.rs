@@ -6,13 +6,22 @@ use std::process::Command;
 
 use pyralog_testnet::program_path;
 
-#[test]
-fn client_libraries_pass_their_tests() {
+fn run_sdk_suite(suite: &str) {
     let status = Command::new("../scripts/sdk.sh")
         .arg(program_path("pyralog").parent().unwrap())
-        .args(["unit", "network"])
+        .arg(suite)
         .status();
     assert!(status.unwrap().success());
+}
+
+#[test]
+fn client_libraries_pass_their_unit_tests() {
+    run_sdk_suite("unit");
+}
+
+#[test]
+fn client_libraries_work_with_real_nodes() {
+    run_sdk_suite("network");
 }
 
 #[test]

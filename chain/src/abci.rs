@@ -34,8 +34,8 @@ use crate::fork_tree::{BlockOutcome, LayeredState};
 use crate::invalid_block::CheckError;
 use crate::ledger::{FinalizeError, Ledger, TransactionMetadata, execute_transactions};
 use crate::overlay::{StateError, StateReader};
-use crate::proposal::fill_block;
 use crate::rules::BlockDraft;
+use crate::selection::{TransactionSource, fill_block};
 use crate::tip::Tip;
 
 /// Next block of an external consensus engine, without its transactions.
@@ -124,7 +124,7 @@ impl<R: StateReader> Ledger<R> {
     pub fn select_external(
         &self,
         draft: &ExternalDraft,
-        candidates: &mut dyn Iterator<Item = Transaction>,
+        candidates: &mut dyn TransactionSource,
     ) -> Result<Vec<Transaction>, CheckError<R::Error>> {
         let mut execution = self.start_external(draft)?;
         Ok(fill_block(&mut execution, candidates)?.taken)

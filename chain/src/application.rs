@@ -23,7 +23,7 @@ use std::sync::Arc;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::transaction::{Transaction, TransactionBody};
+use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::write_set::{CommitBatch, StateValue};
 use pyralog_primitives::{BlockId, Height, SignedTransactionId};
 
@@ -31,6 +31,7 @@ use crate::invalid_block::CheckError;
 use crate::ledger::FinalizeError;
 use crate::proposal::{Proposal, SimulateError, Simulation};
 use crate::rules::BlockDraft;
+use crate::selection::TransactionSource;
 use crate::tip::Tip;
 
 /// Reports whether a transaction's form and signature are already verified.
@@ -53,13 +54,12 @@ pub trait Application {
     ) -> Result<Simulation, SimulateError<Self::Error>>;
 
     /// Builds a block on `parent` from the valid transactions, in the order given. The
-    /// caller must have verified their form and signatures, and ends the iterator when
-    /// the block is full enough.
+    /// caller must have verified their form and signatures.
     fn prepare_proposal(
         &mut self,
         parent: &BlockId,
         draft: BlockDraft,
-        transactions: &mut dyn Iterator<Item = Transaction>,
+        transactions: &mut dyn TransactionSource,
     ) -> Result<Proposal, CheckError<Self::Error>>;
 
     /// Validates and executes a block, and adds it to the fork tree. Verifies the

@@ -149,6 +149,35 @@ impl<'a, R: StateReader> Execution<'a, R> {
         Usage::block_capacity(&self.rules.config.parameters).minus(self.used)
     }
 
+    /// Reports whether [`Self::apply`] would run the actions of a transaction, or fail to read the state.
+    pub(crate) fn can_include(&self, body: &TransactionBody, bytes: ByteCount) -> bool {
+        // Most candidates of a nearly full block fail here, without a read of the state.
+        let left = self.remaining_capacity();
+        bytes <= left.bytes
+            && body.compute_max <= left.compute
+            && body.valid_until >= self.context.height
+            && !matches!(
+                self.validate(body, bytes, body.sender.address()),
+                Err(ExecuteError::Invalid(_))
+            )
+    }
+
+    /// Checks that a transaction may be the next one. Returns the account of its sender, and the nonce after it.
+    fn validate(
+        &self,
+        body: &TransactionBody,
+        bytes: ByteCount,
+        sender: Address,
+    ) -> Result<(AccountState, Nonce), ExecuteError<R::Error>> {
+        let account = self.state.account(sender)?;
+        let next_nonce = self.check(body, bytes, &account)?;
+        if let Some(action) = body.shielded_action() {
+            let checked = shielded::check(&self.state, self.rules, action, body.fee_max)?;
+            checked.map_err(InvalidTransaction::from)?;
+        }
+        Ok((account, next_nonce))
+    }
+
     /// Executes the next transaction and adds its receipt.
     pub fn apply(
         &mut self,
@@ -156,14 +185,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
     ) -> Result<(), ExecuteError<R::Error>> {
         let ExecutableTransaction { body, id, bytes } = candidate;
         let sender = body.sender.address();
-        let before = self.state.account(sender)?;
-        let next_nonce = self.check(body, bytes, &before)?;
-
-        if let Some(action) = body.shielded_action() {
-            let checked = shielded::check(&self.state, self.rules, action, body.fee_max)?;
-            checked.map_err(InvalidTransaction::from)?;
-        }
-
+        let (before, next_nonce) = self.validate(body, bytes, sender)?;
         let mut account = before;
         let unreserved = expect_within_supply(before.balance.checked_sub(body.sender_fee_max()));
         account.balance = unreserved;

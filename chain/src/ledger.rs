@@ -34,6 +34,7 @@ use crate::overlay::{StateError, StateReader};
 use crate::proofs::ProvableState;
 use crate::proposal::{Proposal, SimulateError, Simulation};
 use crate::rules::{BlockDraft, Rules};
+use crate::selection::TransactionSource;
 use crate::shielded;
 use crate::tip::Tip;
 
@@ -357,7 +358,7 @@ impl<R: StateReader> Application for Ledger<R> {
         &mut self,
         parent: &BlockId,
         draft: BlockDraft,
-        transactions: &mut dyn Iterator<Item = Transaction>,
+        transactions: &mut dyn TransactionSource,
     ) -> Result<Proposal, CheckError<R::Error>> {
         self.build_block(parent, draft, transactions)
     }

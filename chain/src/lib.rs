@@ -30,6 +30,7 @@ mod proofs;
 mod proposal;
 pub mod rollup;
 mod rules;
+mod selection;
 pub mod shielded;
 mod sql;
 mod statements;
@@ -55,6 +56,7 @@ pub use proofs::{
 };
 pub use proposal::{Proposal, SimulateError, Simulation, Simulator};
 pub use rules::{BlockDraft, Rules};
+pub use selection::{CanInclude, PendingTransactions, TransactionSource};
 pub use statements::{RegisteredStatement, StatementIds, StatementRegistry};
 pub use tip::{Tip, genesis_state};
 pub use write_size::BLOCK_WRITE_BYTES_MAX;

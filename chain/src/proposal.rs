@@ -2,80 +2,20 @@
 
 use std::sync::Arc;
 
-use pyralog_primitives::block::{
-    BLOCK_EVIDENCE_COUNT_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, Seal, evidence_root, tx_root,
-};
+use pyralog_primitives::block::{BLOCK_EVIDENCE_COUNT_MAX, Block, Seal, evidence_root, tx_root};
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{
-    Amount, BlockId, ByteCount, Height, Signature, TimestampMs, TransactionId,
-};
+use pyralog_primitives::{Address, Amount, BlockId, Height, Signature, TimestampMs, TransactionId};
 
-use crate::compute::TRANSACTION_COMPUTE;
 use crate::execute::{BlockContext, ExecutableTransaction, ExecuteError, Execution};
 use crate::invalid_block::{CheckError, InvalidBlock};
 use crate::invalid_transaction::InvalidTransaction;
-use crate::ledger::{Ledger, TransactionMetadata, to_executable};
-use crate::overlay::{StateError, StateReader};
+use crate::ledger::{Ledger, TransactionMetadata};
+use crate::overlay::StateReader;
 use crate::rules::{BlockDraft, BodyRoots, Rules, height_after, time_after};
-
-/// Minimum size of a transaction: its keys, numbers and signature alone are longer.
-const TRANSACTION_BYTES_MIN: ByteCount = ByteCount::new(180);
-/// Maximum number of skipped transactions per proposal. It ends the build when the
-/// candidates include too many invalid transactions.
-const SKIPPED_COUNT_MAX: usize = 4096;
-
-/// Reports whether a block with this many transactions is full.
-fn is_full<R: StateReader>(execution: &Execution<'_, R>, count: usize) -> bool {
-    let left = execution.remaining_capacity();
-    count == BLOCK_TRANSACTION_COUNT_MAX
-        || left.bytes < TRANSACTION_BYTES_MIN
-        || left.compute < TRANSACTION_COMPUTE
-}
-
-/// Candidates that a block includes, and those that it skips.
-pub(crate) struct Selection {
-    pub(crate) taken: Vec<Transaction>,
-    pub(crate) facts: Vec<TransactionMetadata>,
-    pub(crate) left_out: Vec<(TransactionId, InvalidTransaction)>,
-}
-
-/// Executes candidates until the block is full.
-pub(crate) fn fill_block<R: StateReader>(
-    execution: &mut Execution<'_, R>,
-    transactions: &mut dyn Iterator<Item = Transaction>,
-) -> Result<Selection, StateError<R::Error>> {
-    let (mut taken, mut facts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-    while !is_full(execution, taken.len()) && left_out.len() < SKIPPED_COUNT_MAX {
-        let Some(transaction) = transactions.next() else {
-            break;
-        };
-        let own = TransactionMetadata::of(&transaction);
-        match execution.apply(to_executable(&transaction, &own)) {
-            Ok(()) => {
-                taken.push(transaction);
-                facts.push(own);
-            }
-            Err(ExecuteError::Invalid(reason)) => {
-                // The write limit is nearly reached. Trying the other candidates
-                // would take long for little gain.
-                let is_full = matches!(reason, InvalidTransaction::TooManyWrites { .. });
-                left_out.push((own.id, reason));
-                if is_full {
-                    break;
-                }
-            }
-            Err(ExecuteError::State(error)) => return Err(error),
-        }
-    }
-    Ok(Selection {
-        taken,
-        facts,
-        left_out,
-    })
-}
+use crate::selection::{Selection, TransactionSource, fill_block};
 
 /// Block built by this node. It is already in the fork tree, unless it needs a seal.
 #[derive(Clone, Debug)]
@@ -98,11 +38,31 @@ pub struct Simulation {
 }
 
 impl<R: StateReader> Ledger<R> {
+    /// Returns the candidates that a block on the last final one would include, in order. Changes nothing.
+    pub fn select_transactions(
+        &self,
+        candidates: &mut dyn TransactionSource,
+    ) -> Result<Vec<Transaction>, CheckError<R::Error>> {
+        let tip = self.forks.last_final();
+        let context = BlockContext {
+            height: height_after(tip.height),
+            time: time_after(tip.time),
+            // Only the start and the end of a block use it.
+            proposer: Address::new([0; Address::BYTES]),
+        };
+        let mut execution = Execution::new(
+            self.forks.state(&tip.block, self.durable()),
+            &tip.rules,
+            context,
+        )?;
+        Ok(fill_block(&mut execution, candidates)?.taken)
+    }
+
     pub(crate) fn build_block(
         &mut self,
         parent: &BlockId,
         draft: BlockDraft,
-        transactions: &mut dyn Iterator<Item = Transaction>,
+        transactions: &mut dyn TransactionSource,
     ) -> Result<Proposal, CheckError<R::Error>> {
         let context = draft.context(self.tip(parent)?);
         let mut candidates = draft.evidence.clone();

@@ -39,6 +39,9 @@ pub enum Record {
         /// The step.
         step: Step,
     },
+    /// The operators have discarded all rounds up to this one. The driver writes this record, and passes none from
+    /// before it. The engine starts in the next round.
+    Discarded(Round),
 }
 
 impl Record {

@@ -150,7 +150,7 @@ parameters! {
         double_sign_slash_min: BasisPoints = [1, 5 * PERCENT, 100 * PERCENT],
             "Minimum part of the stake that is slashed for double-signing";
         reporter_reward: BasisPoints = [0, 5 * PERCENT, 10 * PERCENT],
-            "Fraction of the slashed stake that the reporter of double-signing receives";
+            "Part of the loss of the operator, up to self_stake_min, that the reporter of double-signing receives";
         downtime_window_blocks: BlockCount = [10, 10_000, 10_000_000],
             "Number of blocks in a downtime window";
         downtime_missed_max: BasisPoints = [10 * PERCENT, 50 * PERCENT, 100 * PERCENT],

@@ -5,6 +5,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
+use pyralog_driver::DiscardedRounds;
 use pyralog_primitives::{Address, Height};
 
 use crate::abci::AbciArgs;
@@ -88,6 +89,9 @@ pub struct Args {
     /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that, and pass it at each start
     #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT", requires = "genesis")]
     pub(crate) skip_upgrade: Option<Height>,
+    /// Decide this height again, without its rounds up to ROUND, after they have decided an invalid block; all operators must agree on that
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT:ROUND", requires = "genesis")]
+    pub(crate) discard_rounds: Option<DiscardedRounds>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657
     #[arg(long, global = true, help_heading = NETWORK_NODE, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,

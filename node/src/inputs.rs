@@ -29,6 +29,7 @@ pub(crate) struct ChainSpec {
     pub(crate) genesis: Genesis,
     /// Height of an upgrade that the operator ignores.
     pub(crate) skipped_upgrade: Option<Height>,
+    pub(crate) discarded_rounds: Option<pyralog_driver::DiscardedRounds>,
     /// `None` if the node does not mine.
     pub(crate) mining: Option<MinerSettings>,
     /// Key that signs the commits of shared databases.
@@ -48,6 +49,7 @@ impl ChainSpec {
                 genesis_document: document,
                 genesis,
                 skipped_upgrade: args.skip_upgrade,
+                discarded_rounds: args.discard_rounds,
                 account_key: None,
                 mining: args
                     .mine
@@ -82,6 +84,8 @@ pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Resul
         "does not support failover; remove --failover"
     } else if kind.has_forks() && is_external {
         "does not support ABCI, which cannot undo a block"
+    } else if args.discard_rounds.is_some() && matches!(args.command, Some(Command::Abci(_))) {
+        "is replaced by CometBFT here; remove --discard-rounds"
     } else {
         return Ok(());
     };

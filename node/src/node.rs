@@ -574,6 +574,7 @@ fn driver_settings(network: &ChainSpec, has_peers: bool) -> pyralog_driver::Sett
         drift_max: network.genesis.parameters().time_drift_max,
         has_peers,
         is_miner: network.mining.is_some(),
+        discarded_rounds: network.discarded_rounds,
     }
 }
 

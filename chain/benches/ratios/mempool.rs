@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use ed25519_zebra::{VerificationKeyBytes, batch};
 use pyralog_chain::mempool::{
-    Accounts, AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace,
-    Limits, Mempool, PoolTransaction, Source, Submission, VerifiedBatch,
+    Accounts, AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, Limits,
+    Mempool, PoolTransaction, Source, Submission, VerifiedBatch,
 };
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
@@ -19,8 +19,7 @@ use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::state::{AccountState, StateKey};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, SecretKey, Signature,
-    TimestampMs,
+    Address, Amount, Compute, GenesisHash, Height, Nonce, SecretKey, Signature, TimestampMs,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
@@ -105,13 +104,9 @@ fn measure_parts(honest: &[Transaction], accounts: &FundedAccounts) {
         let fate = pool.admit(NOW, one.clone(), accounts);
         assert!(matches!(fate, Ok(AdmissionResult::Admitted(_))));
     }
-    let space = BlockSpace {
-        bytes: ByteCount::new(2 * 1024 * 1024),
-        compute: Compute::new(50_000_000),
-    };
-    let chosen = u32::try_from(pool.candidates(BASE_FEE, space).count()).expect("it is small");
-    let what = format!("mempool: choose {chosen} of 10,000 for a block");
-    report_cost(&what, chosen, || pool.candidates(BASE_FEE, space).count());
+    let chosen = u32::try_from(pool.candidates(BASE_FEE).count()).expect("it is small");
+    let what = format!("mempool: order {chosen} candidates for a block");
+    report_cost(&what, chosen, || pool.candidates(BASE_FEE).count());
 }
 
 fn transactions() -> Vec<Transaction> {

@@ -114,14 +114,20 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         let share: u128 = offenders.0.iter().map(|one| one.power_share.get()).sum();
         let correlated = BasisPoints::saturating(9 * share * share / BasisPoints::MAX.get());
         let fraction = correlated.max(parameters.double_sign_slash_min);
-        let (mut slashed, mut reward) = (Amount::ZERO, Amount::ZERO);
+        let mut slashed = Amount::ZERO;
         for offender in offenders.0.iter() {
-            let amount = self.raise_slash(offender.validator, fraction)?;
-            slashed = add(slashed, amount);
-            if offender.validator == offence.validator {
-                reward = parameters.reporter_reward.of(amount);
-            }
+            slashed = add(slashed, self.raise_slash(offender.validator, fraction)?);
         }
+        // The operator can report itself, and so can a thief of its consensus key. So the reward comes from the
+        // operator's own loss, never from its delegators, and does not grow with the stake.
+        let shares = self.delegator(record.operator)?.shares(offence.validator);
+        let left = self
+            .validator(offence.validator)?
+            .tokens_from_shares(shares);
+        let own_loss = subtract(record.tokens_from_shares(shares), left);
+        let reward = parameters
+            .reporter_reward
+            .of(own_loss.min(parameters.self_stake_min));
         self.credit(reporter, reward)?;
         self.burn(subtract(slashed, reward))?;
         Ok(reward)

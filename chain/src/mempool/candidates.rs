@@ -1,33 +1,18 @@
-//! Selects transactions for the next block: by priority, each sender's in nonce order, up
-//! to the block limits.
+//! Orders the candidates for the next block: by priority, and those of one sender by nonce.
+//!
+//! The pool does not decide which of them fit: only [execution](crate::TransactionSource) knows what a transaction
+//! uses, and whether it is valid on the parent.
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, btree_map};
+use std::collections::{BTreeSet, BinaryHeap, btree_map};
 use std::iter::Peekable;
 
-use pyralog_primitives::block::BLOCK_TRANSACTION_COUNT_MAX;
-use pyralog_primitives::{Amount, ByteCount, Compute};
+use pyralog_primitives::Amount;
 
 use super::index::{HeadKey, QueueWithLimit};
 use super::pool::Mempool;
 use super::pool_transaction::PoolTransaction;
 use super::queue::{Entry, Queue};
-use crate::compute::transaction_compute;
-
-/// Maximum number of senders skipped because their next transaction does not fit; then
-/// the selection ends. Too low: large transactions leave blocks half empty. Too high: a
-/// full block costs a scan of the whole pool.
-pub const SKIPPED_SENDER_COUNT_MAX: usize = 256;
-
-/// Capacity of a block for transactions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BlockSpace {
-    /// Maximum total size of the encoded transactions.
-    pub bytes: ByteCount,
-    /// Maximum total compute. The `compute_max` of each transaction must fit the
-    /// remainder.
-    pub compute: Compute,
-}
 
 /// Iterator over transactions for a block. See [`Mempool::candidates`].
 #[derive(Debug)]
@@ -37,27 +22,37 @@ pub struct Candidates<'a> {
     /// Next transactions of senders whose earlier ones are selected.
     followers: BinaryHeap<Cursor<'a>>,
     base_fee: Amount,
-    remaining: BlockSpace,
-    count_left: usize,
-    skipped_senders: usize,
 }
 
 impl Mempool {
-    /// Returns the transactions for a block with this base fee: by priority, each
-    /// sender's by nonce, equal priorities by arrival. If a sender's next transaction
-    /// does not fit, the sender's later ones are skipped. Nothing is removed, but the
-    /// pool uses this base fee from now on.
-    pub fn candidates(&mut self, base_fee: Amount, space: BlockSpace) -> Candidates<'_> {
+    /// Returns all transactions that follow no nonce gap and cover this base fee: by priority, each sender's by
+    /// nonce, equal priorities by arrival. Nothing is removed, but the pool uses this base fee from now on.
+    pub fn candidates(&mut self, base_fee: Amount) -> Candidates<'_> {
         self.indexes.set_base_fee(base_fee);
         Candidates {
             pool: self,
             heads: self.indexes.includable_heads().iter().peekable(),
             followers: BinaryHeap::new(),
             base_fee,
-            remaining: space,
-            count_left: BLOCK_TRANSACTION_COUNT_MAX,
-            skipped_senders: 0,
         }
+    }
+
+    /// Returns the candidates that were none at an earlier, higher base fee.
+    pub fn priced_since(&mut self, earlier: Amount) -> Vec<PoolTransaction> {
+        if earlier <= self.base_fee() {
+            return Vec::new();
+        }
+        let mut senders = BTreeSet::new();
+        let has_waited = |one: &&PoolTransaction| {
+            if one.base_fee_limit() < earlier {
+                senders.insert(one.sender());
+            }
+            senders.contains(&one.sender())
+        };
+        self.candidates(self.base_fee())
+            .filter(has_waited)
+            .cloned()
+            .collect()
     }
 }
 
@@ -65,16 +60,9 @@ impl<'a> Iterator for Candidates<'a> {
     type Item = &'a PoolTransaction;
 
     fn next(&mut self) -> Option<&'a PoolTransaction> {
-        while self.count_left > 0 && self.skipped_senders < SKIPPED_SENDER_COUNT_MAX {
-            let cursor = self.pop_best()?;
-            let checked = &cursor.entry().transaction;
-            if self.reserve(checked) {
-                self.push_follower(&cursor);
-                return Some(checked);
-            }
-            self.skipped_senders += 1;
-        }
-        None
+        let cursor = self.pop_best()?;
+        self.push_follower(&cursor);
+        Some(&cursor.entry().transaction)
     }
 }
 
@@ -106,27 +94,6 @@ impl<'a> Candidates<'a> {
         if is_ready && !is_limited && next.entry().transaction.base_fee_limit() >= self.base_fee {
             self.followers.push(next);
         }
-    }
-
-    fn reserve(&mut self, checked: &PoolTransaction) -> bool {
-        let bytes = self
-            .remaining
-            .bytes
-            .get()
-            .checked_sub(checked.bytes().get());
-        let compute_max = checked.body().compute_max;
-        let Some(bytes) = bytes.filter(|_| compute_max <= self.remaining.compute) else {
-            return false;
-        };
-        // Execution requires capacity for `compute_max`, but uses at most this much.
-        // Reserving `compute_max` would let one cheap transaction fill a block.
-        let used = transaction_compute(checked.body().actions.iter()).min(compute_max);
-        self.remaining = BlockSpace {
-            bytes: ByteCount::new(bytes),
-            compute: Compute::new(self.remaining.compute.get() - used.get()),
-        };
-        self.count_left -= 1;
-        true
     }
 }
 

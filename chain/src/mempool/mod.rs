@@ -68,7 +68,7 @@ pub use admission::{
 pub use admit::Admitted;
 pub use after_block::{Included, NewTip, ReorgResult};
 pub use batch::{Batch, VerifiedBatch};
-pub use candidates::{BlockSpace, Candidates, SKIPPED_SENDER_COUNT_MAX};
+pub use candidates::Candidates;
 pub use expiring_cache::RETENTION_PERIOD;
 pub use pool::{Limits, LimitsError, Mempool};
 pub use pool_transaction::{

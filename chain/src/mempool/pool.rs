@@ -225,11 +225,13 @@ impl Mempool {
     }
 
     /// Returns a transaction and its sender's following ones, as far as blocks could
-    /// include them in sequence. Returns none if an earlier nonce is missing.
+    /// include them in sequence. Returns none if an earlier one is missing, or does not cover the base fee.
     pub fn ready_from(&self, id: &TransactionId) -> impl Iterator<Item = &PoolTransaction> {
         let ready = || {
             let (queue, first) = self.locate(id)?;
-            queue.entries().get(first..queue.index_data.ready)
+            let ready = &queue.entries()[..queue.index_data.ready];
+            let is_priced = |entry: &&Entry| entry.transaction.base_fee_limit() >= self.base_fee();
+            ready.get(first..ready.iter().take_while(is_priced).count())
         };
         let ready = ready().unwrap_or_default();
         ready.iter().map(|entry| &entry.transaction)

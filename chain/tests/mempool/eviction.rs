@@ -7,8 +7,8 @@ use pyralog_chain::mempool::{
 use pyralog_primitives::{Amount, ByteCount};
 
 use crate::fixtures::{
-    BASE_FEE, HEIGHT, MemoryAccounts, NOW, SMALL_POOL_BYTES, TransactionDraft, UNLIMITED_SPACE,
-    candidates, draft, must_admit, must_reject, rules, small_pool, standing, tip,
+    BASE_FEE, HEIGHT, MemoryAccounts, NOW, SMALL_POOL_BYTES, TransactionDraft, candidates, draft,
+    must_admit, must_reject, rules, small_pool, standing, tip,
 };
 
 fn admit(
@@ -223,10 +223,7 @@ fn lower_base_fee_changes_eviction_order() {
     let left = admit(&mut pool, &ledger, draft(2, 0).tip(11));
     let last = draft(1_000 + count - 1, 0).tip(10);
     assert_eq!(left, [evicted(last, EvictionReason::PoolFull)]);
-    assert_eq!(
-        candidates(&mut pool, lower, UNLIMITED_SPACE)[0].id(),
-        underpriced.id()
-    );
+    assert_eq!(candidates(&mut pool, lower)[0].id(), underpriced.id());
 }
 
 #[test]
@@ -245,7 +242,7 @@ fn underpriced_status_follows_base_fee() {
         }
         let is_underpriced = increases.last() != Some(&0);
         let base_fee = pool.base_fee();
-        let best = candidates(&mut pool, base_fee, UNLIMITED_SPACE)[0].id();
+        let best = candidates(&mut pool, base_fee)[0].id();
         assert_eq!(best != id, is_underpriced, "{increases:?}");
         let removed = admit(&mut pool, &ledger, draft(2, 0).tip(11));
         assert_eq!(removed[0].id == id, is_underpriced, "{increases:?}");

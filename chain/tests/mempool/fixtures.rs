@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use pyralog_chain::mempool::{
-    Accounts, AdmissionResult, AdmissionRules, BlockSpace, Included, Limits, Mempool, NewTip,
-    PoolTransaction, Rejection, Standing, Status,
+    Accounts, AdmissionResult, AdmissionRules, Included, Limits, Mempool, NewTip, PoolTransaction,
+    Rejection, Standing, Status,
 };
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
@@ -282,18 +282,9 @@ pub(crate) fn standing(pool: &Mempool, checked: &PoolTransaction) -> Option<Stan
     }
 }
 
-pub(crate) const UNLIMITED_SPACE: BlockSpace = BlockSpace {
-    bytes: ByteCount::new(1 << 30),
-    compute: Compute::new(1 << 50),
-};
-
 /// Returns the transactions selected for a block, by sender and nonce.
-pub(crate) fn candidates(
-    pool: &mut Mempool,
-    base_fee: Amount,
-    space: BlockSpace,
-) -> Vec<PoolTransaction> {
-    pool.candidates(base_fee, space).cloned().collect()
+pub(crate) fn candidates(pool: &mut Mempool, base_fee: Amount) -> Vec<PoolTransaction> {
+    pool.candidates(base_fee).cloned().collect()
 }
 
 pub(crate) fn included(checked: &PoolTransaction, height: Height) -> Included {

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use pyralog_chain::mempool::{
-    BlockSpace, EvictionReason, Included, Limits, PoolTransaction, Priority, RETENTION_PERIOD,
-    Rejection, RemovalReason, RemovedTransaction, Standing, Status,
+    EvictionReason, Included, Limits, PoolTransaction, Priority, RETENTION_PERIOD, Rejection,
+    RemovalReason, RemovedTransaction, Standing, Status,
 };
-use pyralog_chain::transaction_compute;
 use pyralog_genesis::Parameters;
 use pyralog_primitives::state::AccountState;
-use pyralog_primitives::{Address, Amount, ByteCount, Height, Nonce, TimestampMs, TransactionId};
+use pyralog_primitives::{Address, Amount, Height, Nonce, TimestampMs, TransactionId};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Pending {
@@ -461,8 +460,7 @@ impl Model {
         left
     }
 
-    pub(crate) fn candidates(&self, space: BlockSpace) -> Vec<TransactionId> {
-        let (mut bytes, mut compute) = (space.bytes.get(), space.compute.get());
+    pub(crate) fn candidates(&self) -> Vec<TransactionId> {
         let offered = self
             .standings()
             .into_iter()
@@ -477,19 +475,8 @@ impl Model {
                 .map(|queue| queue[0])
                 .max_by_key(|one| (one.transaction.priority(), std::cmp::Reverse(one.arrival)));
             let best = best.unwrap();
-            let (more, work) = (
-                best.transaction.bytes(),
-                best.transaction.body().compute_max,
-            );
-            if more.get() <= bytes && work.get() <= compute {
-                bytes -= more.get();
-                let actions = &best.transaction.body().actions;
-                compute -= transaction_compute(actions.iter()).min(work).get();
-                chosen.push(best.transaction.id());
-                open.retain(|one| one.arrival != best.arrival);
-            } else {
-                open.retain(|one| one.transaction.sender() != best.transaction.sender());
-            }
+            chosen.push(best.transaction.id());
+            open.retain(|one| one.arrival != best.arrival);
         }
         chosen
     }
@@ -548,12 +535,4 @@ fn min_tip_above(priority: Priority, checked: &PoolTransaction) -> Amount {
         }
     }
     Amount::new(low)
-}
-
-/// Returns a block capacity.
-pub(crate) fn block_space(bytes: u64, compute: u64) -> BlockSpace {
-    BlockSpace {
-        bytes: ByteCount::new(bytes),
-        compute: pyralog_primitives::Compute::new(compute),
-    }
 }

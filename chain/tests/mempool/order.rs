@@ -2,17 +2,15 @@
 
 use pyralog_chain::ChainConfig;
 use pyralog_chain::ConsensusSchedule;
-use pyralog_chain::mempool::{PoolTransaction, SKIPPED_SENDER_COUNT_MAX, Standing, work_puzzle};
+use pyralog_chain::mempool::{PoolTransaction, Standing, work_puzzle};
 use pyralog_genesis::{Consensus, ConsensusKind};
 use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
 use pyralog_primitives::{Amount, Nonce, WorkNonce};
 use pyralog_work::{Progress, Search, StepCount};
 
 use crate::fixtures::{
-    BASE_FEE, MemoryAccounts, UNLIMITED_SPACE, address, candidates, draft, must_admit, pool,
-    small_pool, standing,
+    BASE_FEE, MemoryAccounts, address, candidates, draft, must_admit, pool, small_pool, standing,
 };
-use crate::model::block_space;
 
 fn ids(all: &[PoolTransaction]) -> Vec<pyralog_primitives::TransactionId> {
     all.iter().map(PoolTransaction::id).collect()
@@ -26,7 +24,7 @@ fn highest_tip_per_cost_is_first_and_equals_by_arrival() {
     let same = must_admit(&mut pool, &ledger, draft(3, 0).tip(3_000));
     // Twice the tip for more than twice the cost has a lower priority.
     let dear = must_admit(&mut pool, &ledger, draft(4, 0).tip(6_000).compute(21_000));
-    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(ids(&order), ids(&[high, same, dear, low]));
 }
 
@@ -54,7 +52,7 @@ fn work_orders_transactions_with_equal_tips() {
     let much = must_admit(&mut pool, &ledger, much);
     let tipped = must_admit(&mut pool, &ledger, draft(5, 0).tip(1));
     assert!(much.priority().get() >= 3);
-    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(ids(&order), ids(&[tipped, much, little, plain, copy]));
 }
 
@@ -65,7 +63,7 @@ fn transactions_of_one_sender_are_in_nonce_order() {
     let first = must_admit(&mut pool, &ledger, draft(1, 0).tip(1_000));
     let second = must_admit(&mut pool, &ledger, draft(1, 1).tip(5_000));
     let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(2_000));
-    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(ids(&order), ids(&[other, first, second, third]));
 }
 
@@ -76,7 +74,7 @@ fn transaction_below_base_fee_waits_until_it_falls() {
     let underpriced = must_admit(&mut pool, &ledger, draft(1, 1).base_fee_limit(99));
     let behind = must_admit(&mut pool, &ledger, draft(1, 2).base_fee_limit(500));
     let other = must_admit(&mut pool, &ledger, draft(2, 0).base_fee_limit(99));
-    let at = |pool: &mut _, base| ids(&candidates(pool, Amount::new(base), UNLIMITED_SPACE));
+    let at = |pool: &mut _, base| ids(&candidates(pool, Amount::new(base)));
     assert_eq!(at(&mut pool, 101), []);
     assert_eq!(at(&mut pool, 100), ids(std::slice::from_ref(&first)));
     assert_eq!(standing(&pool, &underpriced), Some(Standing::Underpriced));
@@ -99,62 +97,28 @@ fn only_transactions_without_nonce_gap_are_selected() {
     assert_eq!(pool.next_nonce(&address(1), &ledger), Ok(Nonce::new(6)));
     assert_eq!(standing(&pool, &gapped), Some(Standing::Gapped));
     assert_eq!(
-        ids(&candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE)),
+        ids(&candidates(&mut pool, BASE_FEE)),
         ids(std::slice::from_ref(&first))
     );
     let second = must_admit(&mut pool, &ledger, draft(1, 6));
     assert_eq!(pool.next_nonce(&address(1), &ledger), Ok(Nonce::new(8)));
     assert_eq!(pool.next_nonce(&address(2), &ledger), Ok(Nonce::new(5)));
     assert_eq!(
-        ids(&candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE)),
+        ids(&candidates(&mut pool, BASE_FEE)),
         ids(&[first, second, gapped])
     );
 }
 
 #[test]
-fn sender_is_skipped_if_next_transaction_does_not_fit() {
+fn underpriced_transaction_and_its_followers_are_gossiped_once_the_base_fee_falls() {
     let (mut pool, ledger) = (pool(), MemoryAccounts::funded(9, 0));
-    let first = must_admit(&mut pool, &ledger, draft(1, 0).tip(9_000));
-    must_admit(&mut pool, &ledger, draft(1, 1).tip(9_000).compute(80_000));
-    must_admit(&mut pool, &ledger, draft(1, 2).tip(9_000));
-    let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(10));
-    let room = block_space(1 << 20, 50_000);
-    let order = candidates(&mut pool, BASE_FEE, room);
-    assert_eq!(ids(&order), ids(&[first.clone(), other.clone()]));
-    let exact = first.bytes().get() + other.bytes().get();
-    let order = candidates(&mut pool, BASE_FEE, block_space(exact, 50_000));
-    assert_eq!(ids(&order), ids(&[first.clone(), other]));
-    let order = candidates(&mut pool, BASE_FEE, block_space(exact - 1, 50_000));
-    assert_eq!(ids(&order), ids(&[first]));
-}
-
-#[test]
-fn transaction_with_high_compute_max_leaves_room_for_others() {
-    let (mut pool, ledger) = (pool(), MemoryAccounts::funded(9, 0));
-    let greedy = must_admit(&mut pool, &ledger, draft(1, 0).tip(9_000).compute(50_000));
-    let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(10));
-    let order = candidates(&mut pool, BASE_FEE, block_space(1 << 20, 50_000));
-    assert_eq!(ids(&order), ids(&[greedy, other]));
-}
-
-#[test]
-fn full_block_scans_few_senders() {
-    let people = SKIPPED_SENDER_COUNT_MAX as u64 + 2;
-    let (mut pool, ledger) = (pool(), MemoryAccounts::funded(people, 0));
-    let small = must_admit(&mut pool, &ledger, draft(0, 0).tip(0).compute(2_000));
-    let room = block_space(1 << 20, 5_000);
-    for number in 1..people - 1 {
-        must_admit(&mut pool, &ledger, draft(number, 0).tip(9_000));
-    }
-    // None of the higher-priority ones fit: with one more, the small one is not found.
-    assert_eq!(pool.len(), SKIPPED_SENDER_COUNT_MAX + 1);
-    assert_eq!(candidates(&mut pool, BASE_FEE, room).len(), 0);
-    let mut fewer = crate::fixtures::pool();
-    must_admit(&mut fewer, &ledger, draft(0, 0).tip(0).compute(2_000));
-    for number in 1..people - 2 {
-        must_admit(&mut fewer, &ledger, draft(number, 0).tip(9_000));
-    }
-    assert_eq!(ids(&candidates(&mut fewer, BASE_FEE, room)), ids(&[small]));
+    let first = must_admit(&mut pool, &ledger, draft(1, 0).base_fee_limit(500));
+    let cheap = must_admit(&mut pool, &ledger, draft(1, 1).base_fee_limit(99));
+    let last = must_admit(&mut pool, &ledger, draft(1, 2).base_fee_limit(500));
+    let counts = [&first, &cheap, &last].map(|one| pool.ready_from(&one.id()).count());
+    assert_eq!(counts, [1, 0, 0]);
+    candidates(&mut pool, Amount::new(99));
+    assert_eq!(ids(&pool.priced_since(BASE_FEE)), ids(&[cheap, last]));
 }
 
 #[test]
@@ -164,7 +128,7 @@ fn sender_with_long_queue_does_not_delay_others() {
         must_admit(&mut pool, &ledger, draft(1, nonce).tip(2_000));
     }
     let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(2_001));
-    let order = candidates(&mut pool, BASE_FEE, block_space(1_000, 1 << 30));
+    let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(order[0].id(), other.id());
     assert!(order.len() > 1);
 }
@@ -186,6 +150,6 @@ fn sender_beyond_the_rate_limit_leaves_the_block_to_others() {
     let [first, second, _] =
         [0, 1, 2].map(|nonce| must_admit(&mut pool, &ledger, draft(1, nonce).tip(9_000)));
     let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(1_000));
-    let order = candidates(&mut pool, BASE_FEE, UNLIMITED_SPACE);
+    let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(ids(&order), ids(&[first, second, other]));
 }

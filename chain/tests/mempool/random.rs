@@ -16,7 +16,7 @@ use crate::fixtures::{
     MemoryAccounts, ReadError, SMALL_POOL_BYTES, TransactionDraft, address, draft, dump, included,
     rules, tip, transfer,
 };
-use crate::model::{Model, ModelResult, block_space};
+use crate::model::{Model, ModelResult};
 
 const SENDER_COUNT: u64 = 14;
 const SEED_COUNT: u64 = 20;
@@ -235,12 +235,14 @@ impl Run {
     }
 
     fn apply_block(&mut self, seen: &mut EventCounts) {
-        let room = block_space(
-            20_000 + self.random_below(60_000),
-            100_000 + self.random_below(400_000),
-        );
+        let count = 2 + usize::try_from(self.random_below(12)).unwrap();
         let base_fee = self.model.base_fee;
-        let chosen: Vec<PoolTransaction> = self.pool.candidates(base_fee, room).cloned().collect();
+        let chosen: Vec<PoolTransaction> = self
+            .pool
+            .candidates(base_fee)
+            .take(count)
+            .cloned()
+            .collect();
         let height = self.model.height.get() + 1;
         let before = self.ledger.accounts.clone();
         let mut transactions = Vec::new();
@@ -421,10 +423,9 @@ impl Run {
             .unwrap_or_default();
         let next = pool.next_nonce(&sender, &self.ledger).unwrap();
         assert_eq!(next, model.next_nonce(sender, account), "{step}");
-        let room = block_space(1_000 + self.now % 60_000, 10_000 + self.now % 700_000);
-        let chosen = pool.candidates(model.base_fee, room).map(ids);
+        let chosen = pool.candidates(model.base_fee).map(ids);
         let chosen: Vec<TransactionId> = chosen.collect();
-        assert_eq!(chosen, model.candidates(room), "{step}");
+        assert_eq!(chosen, model.candidates(), "{step}");
     }
 }
 

@@ -229,9 +229,16 @@ pub(super) fn simulated_failure(
     context: &Context<'_>,
 ) -> Result<Option<String>, CliError> {
     let signer = Signer::find(&sending.from, || context.keyring())?;
-    match request(signer.public_key(), vec![action.clone()], sending)
-        .prepare(&context.node()?, status)
-    {
+    let sign = |consent: &_| {
+        Ok(signer
+            .unlock(sending.password_file(), context.console)?
+            .sign(consent))
+    };
+    match request(signer.public_key(), vec![action.clone()], sending).prepare(
+        &context.node()?,
+        status,
+        sign,
+    ) {
         Ok(_) => Ok(None),
         Err(CliError::Send(error)) => match *error {
             SendError::WouldFail { reason, .. } => Ok(Some(reason)),
@@ -370,7 +377,18 @@ impl TransactionSender<'_> {
         let status = self.node.request(PyralogClient::node_status)?;
         let network = Network::of(&status);
         network.check_development_keys(self.node, self.accounts.iter().copied())?;
-        Ok((self.request.prepare(self.node, &status)?, network))
+        let sign = |consent: &_| Ok(self.unlock()?.sign(consent));
+        Ok((self.request.prepare(self.node, &status, sign)?, network))
+    }
+
+    fn unlock(&self) -> Result<&SecretKey, CliError> {
+        if let Some(key) = self.secret_key.get() {
+            return Ok(key);
+        }
+        let key = self
+            .signer
+            .unlock(self.sending.password_file(), self.context.console)?;
+        Ok(self.secret_key.get_or_init(|| key))
     }
 
     fn dry_run(&self) -> Result<(), CliError> {
@@ -396,12 +414,7 @@ impl TransactionSender<'_> {
     fn sign_and_submit(&self) -> Result<(DraftView, SubmitResponse), CliError> {
         let (mut draft, network) = self.prepare()?;
         let console = self.context.console;
-        let key = if let Some(key) = self.secret_key.get() {
-            key
-        } else {
-            let key = self.signer.unlock(self.sending.password_file(), console)?;
-            self.secret_key.get_or_init(|| key)
-        };
+        let key = self.unlock()?;
         if let Some(effort) = self.request.effort {
             console.info(format_args!(
                 "searching for a proof of work of effort {effort}"

@@ -1,6 +1,8 @@
 //! Unsigned transaction: computes its fee limit and simulates it.
 
-use pyralog_api::{AccountView, Hex, NodeStatus, PyralogClient, SimulationResult};
+use pyralog_api::{
+    AccountView, Hex, NodeStatus, PyralogClient, SimulationResult, simulation_consent,
+};
 use pyralog_chain::fees::{fee_limit, signed_size, worst_fee};
 use pyralog_chain::mempool::work_puzzle;
 use pyralog_chain::transaction_compute;
@@ -9,7 +11,8 @@ use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{
-    Amount, BlockCount, ByteCount, Compute, Height, Nonce, PublicKey, WorkNonce,
+    Amount, BlockCount, ByteCount, Compute, Height, Nonce, PublicKey, SignBytes, Signature,
+    WorkNonce,
 };
 use pyralog_work::{Progress, Search, StepCount};
 
@@ -57,11 +60,12 @@ impl Draft {
 
 impl TransactionRequest {
     /// Computes the fee limit and simulates the transaction on the node. Fails if the
-    /// transaction would fail.
+    /// transaction would fail. Calls `sign` only if the simulation needs the consent of the sender.
     pub(crate) fn prepare(
         &self,
         node: &NodeClient,
         status: &NodeStatus,
+        sign: impl Fn(&SignBytes) -> Result<Signature, CliError>,
     ) -> Result<Draft, CliError> {
         let sender = self.sender.address();
         let account = node.request(|client| client.account(sender))?;
@@ -81,9 +85,12 @@ impl TransactionRequest {
         // A simulation accepts only the account's current nonce. Pending transactions
         // before this one change neither its fee nor its size.
         let simulate = |body: &TransactionBody| {
-            node.request(|client| client.simulate_transaction(Hex(body.clone())))
+            let signature = simulation_consent(body).as_ref().map(&sign).transpose()?;
+            Ok::<_, CliError>(
+                node.request(|client| client.simulate_transaction(Hex(body.clone()), signature)),
+            )
         };
-        let mut simulated = simulate(&body);
+        let mut simulated = simulate(&body)?;
         for _ in 0..SIMULATION_RETRIES_MAX {
             if !matches!(&simulated, Err(NodeError::Rpc(error)) if error.reason == "nonce_too_low")
             {
@@ -91,7 +98,7 @@ impl TransactionRequest {
             }
             // A block has included one of those meanwhile.
             body.nonce = node.request(|client| client.account(sender))?.nonce;
-            simulated = simulate(&body);
+            simulated = simulate(&body)?;
         }
         let simulated = simulated.map_err(SendError::from_simulation)?;
         if let Outcome::Failed { action, code } = simulated.receipt.outcome {

@@ -111,7 +111,20 @@ impl HeightState {
         }
         self.set_timers(effects);
         if self.intents.is_empty() {
-            self.request_block(effects);
+            if self.round == Round::FIRST {
+                self.request_block(effects);
+            } else {
+                // The earlier rounds are discarded.
+                let (height, round) = (self.height, self.round);
+                self.request_signature(
+                    Statement::ViewChange {
+                        height,
+                        round,
+                        prepared: None,
+                    },
+                    effects,
+                );
+            }
             return;
         }
         // These statements are signed and sent again, because the process may have ended
@@ -151,6 +164,10 @@ impl HeightState {
                     // This engine does not sign these statements.
                     Statement::LeaderVote { .. } => {}
                 }
+            }
+            Record::Discarded(last) => {
+                self.advance_to_round(last.next().unwrap_or(last));
+                self.stage = Stage::Entering { has_quorum: false };
             }
             Record::Prepared(proof) => self.prepared = Some(proof),
             Record::Justified(justification) => self.justification = Some(justification),

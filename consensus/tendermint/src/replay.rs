@@ -83,6 +83,16 @@ impl ReplayLog {
                         Timeout::new(convert::to_malachite_round(round), timeout_kind(step));
                     remembered.inputs.push(Input::TimeoutElapsed(timeout));
                 }
+                // The precommit timeout ends a round in any step, and signs nothing.
+                Record::Discarded(last) => {
+                    let rounds = (0..=last.get())
+                        .map(Round::new)
+                        .map(convert::to_malachite_round);
+                    let timeouts = rounds.map(|round| Timeout::new(round, TimeoutKind::Precommit));
+                    remembered
+                        .inputs
+                        .extend(timeouts.map(Input::TimeoutElapsed));
+                }
                 // These records belong to another engine.
                 Record::Prepared(_) | Record::Justified(_) => {}
             }

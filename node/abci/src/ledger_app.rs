@@ -4,7 +4,10 @@
 //! may crash in between and send it again.
 
 use pyralog_chain::abci::{ExecutedBlock, ExternalDraft};
-use pyralog_chain::{Application, CheckError, FinalizeError, IsChecked, Ledger, StateError, Tip};
+use pyralog_chain::{
+    Application, CanInclude, CheckError, FinalizeError, IsChecked, Ledger, PendingTransactions,
+    StateError, Tip, TransactionSource,
+};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{Canonical, List};
@@ -14,7 +17,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::{Offence, VoteKind};
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{BlockId, Hash, Height, Round, StateRoot};
+use pyralog_primitives::{BlockId, ByteCount, Hash, Height, Round, StateRoot};
 use pyralog_replica::DurableState;
 use pyralog_replica::snapshot::TrustedBlock;
 use pyralog_store::ReadError;
@@ -215,7 +218,7 @@ impl LedgerApp {
     pub fn prepare_proposal(
         &self,
         request: &proto::RequestPrepareProposal,
-        candidates: impl Iterator<Item = Transaction>,
+        candidates: PendingTransactions,
     ) -> Result<proto::ResponsePrepareProposal, LedgerAppError> {
         let last_commit = request.local_last_commit.as_ref().map(|commit| CommitInfo {
             round: commit.round,
@@ -235,11 +238,10 @@ impl LedgerApp {
             last_commit: last_commit.as_ref(),
             misbehavior: &request.misbehavior,
         })?;
-        let mut bytes_left = request.max_tx_bytes;
-        let mut candidates = candidates.take_while(|transaction| {
-            bytes_left -= to_i64(transaction.encoded_bytes().get() + TRANSACTION_OVERHEAD_BYTES);
-            bytes_left >= 0
-        });
+        let mut candidates = BoundedCandidates {
+            candidates,
+            bytes_left: request.max_tx_bytes,
+        };
         let selected = self.ledger.select_external(&draft, &mut candidates)?;
         let txs = selected
             .iter()
@@ -390,5 +392,22 @@ fn transaction_result(receipt: &Receipt) -> proto::ExecTxResult {
         data: receipt.summary().encode().into(),
         gas_used: to_i64(receipt.compute_used.get()),
         ..Default::default()
+    }
+}
+
+/// Candidates within the size limit of a block of `CometBFT`.
+struct BoundedCandidates {
+    candidates: PendingTransactions,
+    bytes_left: i64,
+}
+
+impl TransactionSource for BoundedCandidates {
+    fn next_candidate(&mut self, can_include: CanInclude<'_>) -> Option<Transaction> {
+        let size = |bytes: ByteCount| to_i64(bytes.get() + TRANSACTION_OVERHEAD_BYTES);
+        let next = self.candidates.next_candidate(&|body, bytes| {
+            size(bytes) <= self.bytes_left && can_include(body, bytes)
+        })?;
+        self.bytes_left -= size(next.encoded_bytes());
+        Some(next)
     }
 }

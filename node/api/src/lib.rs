@@ -29,6 +29,7 @@ mod openrpc;
 mod peer_views;
 mod puzzle;
 mod query_views;
+mod simulation;
 mod state_views;
 mod subject;
 mod transaction_views;
@@ -49,6 +50,7 @@ pub use openrpc::openrpc_document;
 pub use peer_views::{BanView, ForeignPeerView, PeerView, PeersView};
 pub use puzzle::{PuzzleSolvingClient, READ_BYTES_PER_UNIT, WorkChallenge};
 pub use query_views::{QueryColumn, QueryFormat, QueryResult};
+pub use simulation::simulation_consent;
 pub use state_views::{
     AbciQueryResult, AccountView, EntriesView, EntryView, ShieldedActionsView, StateView,
     StatementView, StatementsView, decode_state_value, state_json,

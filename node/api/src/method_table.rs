@@ -7,7 +7,8 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, Signature, TransactionId,
+    WorkNonce,
 };
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -96,7 +97,8 @@ pub(crate) const METHODS: &[Method] = &[
         "list of {accepted: {transaction, known}} or {rejected: {message, reason, retryable}}"),
     method::<SimulationResult>("pyralog_simulateTransaction",
         "Simulates a transaction on the last block, with the code that executes blocks.",
-        &[required::<Hex<TransactionBody>>("body", "transaction body: canonical encoding in hex, not signed")],
+        &[required::<Hex<TransactionBody>>("body", "transaction body: canonical encoding in hex, not signed"),
+          optional::<Signature>("signature", "signature by the sender of the text `simulate ID`; an sql action needs it, or the admin token")],
         "{height, base_fee, receipt, failure}"),
     method::<TransactionStatus>("pyralog_transactionStatus", "Returns the status of a transaction.",
         &[required::<TransactionId>("transaction", TRANSACTION_ID)],

@@ -10,7 +10,8 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, Signature, TransactionId,
+    WorkNonce,
 };
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -41,11 +42,12 @@ pub trait Pyralog {
     ) -> Result<Vec<SubmitOutcome>, ErrorObjectOwned>;
 
     /// Simulates a transaction on the last block with the same code that executes blocks.
-    /// Changes nothing and needs no signature.
-    #[method(name = "simulateTransaction")]
+    /// Changes nothing. SQL needs the admin token, or a signature of [`crate::simulation_consent`].
+    #[method(name = "simulateTransaction", with_extensions)]
     async fn simulate_transaction(
         &self,
         body: Hex<TransactionBody>,
+        signature: Option<Signature>,
     ) -> Result<SimulationResult, ErrorObjectOwned>;
 
     /// Returns the status of a transaction.

@@ -7,6 +7,7 @@
 //! - a body is complete only if its header commits to all of its content, and each
 //!   transaction without a verified signature is listed: the header alone identifies a
 //!   block, so a peer that sends another body with it must not keep the true one out;
+//! - verdicts, checks and fetches belong to one parent, and end with their height;
 //! - no body exceeds the maximum block length, however small its portions are.
 
 use std::cmp::Reverse;
@@ -35,6 +36,7 @@ const UNSOLICITED_COUNT_MAX: usize = 4;
 /// The record of a candidate block.
 #[derive(Debug, Default)]
 pub(crate) struct Candidate {
+    /// Height at which the record is removed. Until the header arrives, it is only the claim of a message.
     height: Height,
     /// Position in the order of creation.
     sequence_number: u64,
@@ -233,6 +235,7 @@ impl Candidates {
             return AddOutcome::Ignored;
         }
         let candidate = self.get_or_create(id, compact.header.height);
+        candidate.height = compact.header.height;
         candidate.unsolicited_from = (!is_needed).then_some(from);
         candidate.holders.retain(|holder| *holder != from);
         candidate.holders.insert(0, from);
@@ -358,10 +361,15 @@ impl Candidates {
         idle.is_some_and(|id| self.records.remove(&id).is_some())
     }
 
-    /// Removes all blocks up to a height, except the last final one.
+    /// Removes all blocks up to a height, except the last final one. The others keep their content, but
+    /// nothing that was requested or concluded at that height.
     pub(crate) fn prune(&mut self, through: Height, last: Option<BlockId>) {
         self.last_final = last.and_then(|last| Some((last, self.records.remove(&last)?)));
         self.records.retain(|_, one| one.height > through);
+        for one in self.records.values_mut() {
+            (one.check, one.fetch, one.early_until) = (None, None, None);
+            one.validity = Validity::Unknown;
+        }
     }
 
     /// Returns the time of the next fetch retry, or of the next early block.

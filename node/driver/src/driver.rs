@@ -24,6 +24,7 @@ use self::forks::Forks;
 use self::short_ids::Reconstructions;
 use self::startup_sync::StartupSync;
 use crate::candidates::Candidates;
+use crate::discarded_rounds::DiscardedRounds;
 use crate::error::{Halt, Violation, Warning};
 use crate::events::{Command, Event, HeightContext, Recipients, Settings};
 use crate::logs::ConsensusLogs;
@@ -70,6 +71,8 @@ pub struct Driver<E, S, D> {
     /// Set if the validator signs nothing at this height, because the log has lost
     /// records of it or cannot be written.
     is_abstaining: bool,
+    /// Rounds that the log of the current height discards.
+    discarded_rounds: Option<DiscardedRounds>,
     /// Set if the mempool has reported pending transactions.
     has_pending: bool,
     durable_height: Height,
@@ -140,6 +143,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         next: HeightContext,
         now: Now,
     ) -> Result<(Self, Vec<Command>), Halt> {
+        // The host checks the blocks that are durable.
+        if let Some(rounds @ DiscardedRounds { height, .. }) = settings.discarded_rounds
+            && logs
+                .certificate(height)
+                .is_some_and(|one| rounds.contains(height, one.round()))
+        {
+            return Err(Halt::DiscardedFinal { height });
+        }
         if let Some(signer) = &mut signer {
             replay_to_guard(signer, &logs)?;
         }
@@ -157,6 +168,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             stage: Stage::Waiting,
             startup_sync: None,
             is_abstaining: false,
+            discarded_rounds: None,
             has_pending: false,
             durable_height: durable,
             candidates: Candidates::default(),

@@ -2,9 +2,10 @@
 
 use pyralog_consensus::{Abstention, MessageError};
 use pyralog_disk::DiskError;
+use pyralog_genesis::ConsensusKind;
 use pyralog_guard::GuardError;
 use pyralog_primitives::vote::Offence;
-use pyralog_primitives::{BlockId, Height};
+use pyralog_primitives::{BlockId, Height, Round};
 use pyralog_wal::WalError;
 
 use crate::signer::SignError;
@@ -23,6 +24,36 @@ pub enum Halt {
     ConsensusChanged {
         /// First height of the new consensus.
         height: Height,
+    },
+    /// The operator discards a round whose block is final here.
+    #[error(
+        "block {height} of a discarded round is final on this node, so deciding again would fork the chain; \
+         tell the other operators, and start without --discard-rounds"
+    )]
+    DiscardedFinal {
+        /// Height of the block.
+        height: Height,
+    },
+    /// The operator discards fewer rounds than the validator has signed in.
+    #[error(
+        "this validator has signed in round {round} of height {height}, after the discarded rounds; \
+         agree with all operators on --discard-rounds {height}:{round} or a later round"
+    )]
+    SignedAfterDiscarded {
+        /// The height.
+        height: Height,
+        /// Last round with a signature.
+        round: Round,
+    },
+    /// The operator discards rounds under a consensus that has none.
+    #[error(
+        "height {height} is decided by {kind}, whose rounds cannot be discarded; start without --discard-rounds"
+    )]
+    NoRoundsToDiscard {
+        /// The height.
+        height: Height,
+        /// Its consensus.
+        kind: ConsensusKind,
     },
     /// The only validator of the network may not sign, and no other node has the missing
     /// blocks. The chain cannot continue.

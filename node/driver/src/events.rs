@@ -6,7 +6,7 @@ use pyralog_chain::FullBlock;
 use pyralog_forks::{Draft, LastFinal};
 use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
-use pyralog_primitives::block::Block;
+use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
@@ -17,6 +17,7 @@ use pyralog_primitives::{
 };
 use pyralog_sync::{BlocksResponse, RequestId, VerifiedResponse};
 
+use crate::discarded_rounds::DiscardedRounds;
 use crate::error::{Violation, Warning};
 use crate::message::NetworkMessage;
 
@@ -31,6 +32,8 @@ pub struct Settings {
     pub has_peers: bool,
     /// Set if the host mines blocks, where the consensus has mining.
     pub is_miner: bool,
+    /// Rounds that the operators have agreed to discard.
+    pub discarded_rounds: Option<DiscardedRounds>,
 }
 
 /// Input of the next height.
@@ -54,6 +57,17 @@ pub struct HeightContext {
     pub era: Era,
     /// Last height before a scheduled change of the consensus.
     pub consensus_until: Option<Height>,
+}
+
+impl HeightContext {
+    /// Reports whether a header has this height, and names the last final block as its parent.
+    pub(crate) fn is_parent_of(&self, child: &Header) -> bool {
+        let parent = match &self.parent {
+            LastFinal::Block { header, .. } => header.id(),
+            LastFinal::Genesis { .. } => BlockId::ZERO,
+        };
+        (child.height, child.parent) == (self.height, parent)
+    }
 }
 
 /// An event for the driver.

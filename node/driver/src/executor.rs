@@ -5,20 +5,18 @@
 use std::sync::Arc;
 
 use pyralog_chain::abci::AppResults;
-use pyralog_chain::mempool::BlockSpace;
 use pyralog_chain::{
     Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, InvalidBlock,
-    Ledger, Proposal, ProvableState, Rules, StateReader, fees,
+    Ledger, Proposal, ProvableState, Rules, StateReader, TransactionSource,
 };
 use pyralog_forks::{Draft, LastFinal};
 use pyralog_primitives::block::{Block, Seal};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{ChainState, StateKey};
-use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{Address, Amount, Height, TimestampMs};
+use pyralog_primitives::{Address, Amount, BlockId, Height, TimestampMs};
 
 use crate::events::HeightContext;
 
@@ -158,27 +156,28 @@ impl<R: StateReader> Executor<R> {
 
     /// Returns the base fee of the next block.
     pub fn base_fee(&mut self) -> Result<Amount, BuildError<R::Error>> {
-        let last = self.ledger.info().block;
-        let value = self.ledger.query(&last, &StateKey::Chain);
+        self.base_fee_after(self.ledger.info().block)
+    }
+
+    /// Returns the base fee of a block whose parent need not be final.
+    pub fn base_fee_of(&mut self, draft: &Draft) -> Result<Amount, BuildError<R::Error>> {
+        self.restore_branch(&draft.branch)
+            .map_err(BuildError::OwnBlockRejected)?;
+        self.base_fee_after(draft.parent)
+    }
+
+    fn base_fee_after(&mut self, parent: BlockId) -> Result<Amount, BuildError<R::Error>> {
+        let value = self.ledger.query(&parent, &StateKey::Chain);
         let value = value.map_err(BuildError::OwnBlockRejected)?;
         let state = value.and_then(|value| ChainState::decode(&value).ok());
         Ok(state.ok_or(BuildError::NoBaseFee)?.base_fee)
-    }
-
-    /// Returns the capacity of a block.
-    pub fn block_space(&self) -> BlockSpace {
-        let capacity = fees::Usage::block_capacity(self.ledger.parameters());
-        BlockSpace {
-            bytes: capacity.bytes,
-            compute: capacity.compute,
-        }
     }
 
     /// Builds a block on the last final one.
     pub fn build(
         &mut self,
         template: BlockTemplate,
-        transactions: &mut dyn Iterator<Item = Transaction>,
+        transactions: &mut dyn TransactionSource,
     ) -> Result<Proposal, BuildError<R::Error>> {
         let parent = self.ledger.info().block;
         let certificate = self.last_block.as_ref().map(|last| &last.certificate);
@@ -201,7 +200,7 @@ impl<R: StateReader> Executor<R> {
         draft: &Draft,
         proposer: Address,
         evidence: Vec<Evidence>,
-        transactions: &mut dyn Iterator<Item = Transaction>,
+        transactions: &mut dyn TransactionSource,
     ) -> Result<Option<Arc<Block>>, BuildError<R::Error>> {
         self.restore_branch(&draft.branch)
             .map_err(BuildError::OwnBlockRejected)?;
@@ -268,8 +267,7 @@ impl<R: StateReader> Executor<R> {
 
     fn execute(&mut self, body: &FullBlock) -> Result<(), CheckError<R::Error>> {
         let parent = body.block.header.parent;
-        let last = self.ledger.info().block;
-        if parent != last && last != body.block.id() {
+        if parent != self.ledger.info().block {
             return Err(CheckError::UnknownParent { parent });
         }
         self.process(body)

@@ -27,6 +27,7 @@
 //!   in the log before the signature is sent; the guard is synced right after;
 //! - a block is executed only after a validator has proposed it. The validator votes for
 //!   it only if it is complete and valid, and precommits it only once it is in the log;
+//! - the validator votes only for a child of its last final block;
 //! - the validator votes for a new block only if the block names its proposer and its
 //!   time is close to the local clock. Neither is required once a quorum has prevoted for
 //!   the block;
@@ -44,6 +45,7 @@
 
 mod any_engine;
 mod candidates;
+mod discarded_rounds;
 mod driver;
 mod error;
 mod events;
@@ -55,6 +57,7 @@ mod signer;
 mod verifier;
 
 pub use any_engine::AnyEngine;
+pub use discarded_rounds::{DiscardedRounds, DiscardedRoundsError};
 pub use driver::{Driver, EngineSwitch, NON_DURABLE_COUNT_MAX, STATUS_INTERVAL, STATUS_TIMEOUT};
 pub use error::{Halt, Violation, Warning};
 pub use events::{Command, Event, FoundTransaction, HeightContext, Recipients, Settings};

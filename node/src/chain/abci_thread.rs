@@ -10,8 +10,7 @@ use pyralog_abci::proto::response_offer_snapshot::Result as OfferResult;
 use pyralog_abci::proto::response_verify_vote_extension::VerifyStatus;
 use pyralog_abci::proto::{self, request::Value as Request, response::Value as Response};
 use pyralog_abci::{LedgerApp, PendingRequest, check_init_chain, check_tx_error};
-use pyralog_chain::fees::Usage;
-use pyralog_chain::mempool::{BlockSpace, PoolTransaction, Status};
+use pyralog_chain::mempool::Status;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
@@ -82,14 +81,8 @@ impl AbciThread {
             }
             Request::Query(request) => Response::Query(self.app.query(&request)?),
             Request::PrepareProposal(request) => {
-                let Usage { bytes, compute } =
-                    Usage::block_capacity(self.app.ledger().parameters());
                 let base_fee = self.committer.feed.head().chain.base_fee;
-                let candidates = self
-                    .pool
-                    .candidates(base_fee, BlockSpace { bytes, compute })
-                    .await;
-                let candidates = candidates.iter().map(PoolTransaction::transaction).cloned();
+                let candidates = self.pool.candidates(base_fee).await;
                 Response::PrepareProposal(self.app.prepare_proposal(&request, candidates)?)
             }
             Request::ProcessProposal(request) => {

@@ -1,12 +1,14 @@
 //! Execution thread: builds blocks, validates proposed ones, and applies final ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::iter::once;
 use std::sync::Arc;
 use std::time::Instant;
 
 use pyralog_abci::ExternalApp;
-use pyralog_chain::mempool::{EvictionReason, Included, PoolTransaction};
-use pyralog_chain::{Application, CheckError, FullBlock, Rules};
+use pyralog_chain::abci::app_transaction;
+use pyralog_chain::mempool::{EvictionReason, Included};
+use pyralog_chain::{CheckError, FullBlock, PendingTransactions, Rules};
 use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock};
 use pyralog_forks::Draft;
 use pyralog_primitives::block::Block;
@@ -17,7 +19,7 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{Address, Amount, ByteCount, Compute, Height, VotingPower};
+use pyralog_primitives::{Address, Amount, ByteCount, Height, VotingPower};
 use pyralog_replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -30,9 +32,9 @@ use super::membership::{check_upgrade, log_rules};
 use super::proposal_delay::BuildRequest;
 use crate::pool::{MempoolUpdate, PoolHandle};
 
-/// Maximum number of times that a proposer selects transactions while the ABCI application rejects some. Too low:
-/// rejected transactions, which pay no fee, displace valid ones. Too high: they delay the proposal.
-const SELECTION_ATTEMPTS_MAX: usize = 8;
+/// Maximum size of the transactions that an ABCI application may reject for one block, in blocks. Too low: rejected
+/// transactions, which pay no fee, keep its valid ones unchecked. Too high: they delay the proposal.
+const REJECTED_BLOCKS_MAX: u64 = 8;
 
 /// Work for the ledger, processed in order.
 #[derive(Debug)]
@@ -101,11 +103,13 @@ impl Execution {
 
     async fn build(&mut self, request: BuildRequest) -> Result<Event, Halt> {
         let BuildRequest { evidence, is_empty } = request;
-        let candidates = if is_empty {
-            Vec::new()
+        let start = Instant::now();
+        let mut candidates = if is_empty {
+            PendingTransactions::default()
         } else {
             self.candidates().await?
         };
+        let has_candidates = !candidates.as_slice().is_empty();
         let template = BlockTemplate {
             time: Clock::now(),
             proposer: self
@@ -113,12 +117,12 @@ impl Execution {
                 .expect("an engine without a key asks for no block"),
             evidence,
         };
-        let start = Instant::now();
-        let mut transactions = candidates.iter().map(PoolTransaction::transaction).cloned();
         let proposal = if let Some(app) = &mut self.app {
+            let accepted = self.executor.ledger().select_transactions(&mut candidates);
+            let accepted = accepted.map_err(|error| Halt::Read(error.to_string()))?;
             let header = (template.time, template.proposer);
             let (kept, dropped) = app
-                .prepare_proposal(self.executor.ledger(), header, transactions.collect())
+                .prepare_proposal(self.executor.ledger(), header, accepted)
                 .await?;
             self.pool
                 .evict(
@@ -130,11 +134,11 @@ impl Execution {
                 .await;
             self.executor.build(template, &mut kept.into_iter())
         } else {
-            self.executor.build(template, &mut transactions)
+            self.executor.build(template, &mut candidates)
         };
         let proposal = proposal.map_err(Halt::Build)?;
         self.metrics.chain.observe_execution(start.elapsed());
-        if !candidates.is_empty() && proposal.block.transactions.is_empty() {
+        if has_candidates && proposal.block.transactions.is_empty() {
             self.pool.report_none_fits().await;
         }
         if let Some((id, reason)) = proposal.skipped.first() {
@@ -150,27 +154,8 @@ impl Execution {
         draft: &Draft,
         evidence: Vec<Evidence>,
     ) -> Result<Event, Halt> {
-        let mut space = self.executor.block_space();
-        let mut used_nonces = BTreeMap::new();
-        for transaction in draft
-            .branch
-            .iter()
-            .flat_map(|block| block.transactions.iter())
-        {
-            let body = &transaction.body;
-            used_nonces.insert(body.sender, body.nonce);
-            space.bytes = ByteCount::new(space.bytes.get() + transaction.encoded_bytes().get());
-            space.compute =
-                Compute::new(space.compute.get().saturating_add(body.compute_max.get()));
-        }
-        let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
-        let candidates = self.pool.candidates(base_fee, space).await;
-        let is_new = |one: &&Transaction| used_nonces.get(&one.body.sender) < Some(&one.body.nonce);
-        let mut transactions = candidates
-            .iter()
-            .map(PoolTransaction::transaction)
-            .filter(is_new)
-            .cloned();
+        let base_fee = self.executor.base_fee_of(draft).map_err(Halt::Build)?;
+        let mut transactions = self.pool.candidates(base_fee).await;
         let proposer = if draft.seal.is_work() {
             self.miner
         } else {
@@ -201,30 +186,40 @@ impl Execution {
         Ok(Event::BranchChecked { block, is_valid })
     }
 
-    /// Returns the best transactions of the mempool. Evicts those that the application rejects.
-    async fn candidates(&mut self) -> Result<Vec<PoolTransaction>, Halt> {
+    /// Returns the candidates of the mempool. Of those for an ABCI application, returns one block of accepted ones,
+    /// and evicts those that it rejects.
+    async fn candidates(&mut self) -> Result<PendingTransactions, Halt> {
         let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
-        let mut attempt = 1;
-        loop {
-            let space = self.executor.block_space();
-            let mut candidates = self.pool.candidates(base_fee, space).await;
-            let Some(app) = &mut self.app else {
-                return Ok(candidates);
-            };
-            let rejected = app
-                .check_transactions(candidates.iter().map(PoolTransaction::transaction))
-                .await?;
-            let ids: BTreeSet<_> = rejected.iter().map(|(id, _)| *id).collect();
-            let evicted = rejected
-                .into_iter()
-                .map(|(id, code)| (id, EvictionReason::Application { code }));
-            self.pool.evict(evicted.collect()).await;
-            if ids.is_empty() || attempt == SELECTION_ATTEMPTS_MAX {
-                candidates.retain(|candidate| !ids.contains(&candidate.id()));
-                return Ok(candidates);
+        let candidates = self.pool.candidates(base_fee).await;
+        let Some(app) = &mut self.app else {
+            return Ok(candidates);
+        };
+        let block_bytes = self.executor.ledger().parameters().block_bytes_max.get();
+        let (mut accepted_bytes, mut rejected_bytes) = (0, 0);
+        let (mut accepted, mut evicted, mut blocked_senders) =
+            (Vec::new(), Vec::new(), BTreeSet::new());
+        for one in candidates.as_slice() {
+            if blocked_senders.contains(&one.sender()) {
+                continue;
             }
-            attempt += 1;
+            if app_transaction(one.body()).is_none() {
+                accepted.push(one);
+            } else if accepted_bytes >= block_bytes
+                || rejected_bytes >= REJECTED_BLOCKS_MAX * block_bytes
+            {
+                blocked_senders.insert(one.sender());
+            } else if let [(id, code)] = app.check_transactions(once(one.transaction())).await?[..]
+            {
+                rejected_bytes += one.bytes().get();
+                evicted.push((id, EvictionReason::Application { code }));
+                blocked_senders.insert(one.sender());
+            } else {
+                accepted_bytes += one.bytes().get();
+                accepted.push(one);
+            }
         }
+        self.pool.evict(evicted).await;
+        Ok(accepted.into_iter().collect())
     }
 
     async fn check(&mut self, body: &FullBlock) -> Result<Event, Halt> {
@@ -237,12 +232,7 @@ impl Execution {
             tracing::warn!(%height, %block, %reason, "invalid block proposed");
         }
         let mut is_valid = checked.is_ok();
-        // A late check of the last final block is not for the application.
-        let is_next = body.block.header.height > self.executor.ledger().info().height;
-        if is_valid
-            && is_next
-            && let Some(app) = &mut self.app
-        {
+        if is_valid && let Some(app) = &mut self.app {
             is_valid = app
                 .process_proposal(self.executor.ledger(), &body.block)
                 .await?;

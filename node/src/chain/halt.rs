@@ -27,7 +27,9 @@ pub enum Halt {
     #[error("cannot validate a proposed block: {0}")]
     Validate(CheckError<ReadError>),
     /// The ledger rejected a decided block.
-    #[error("cannot finalize a decided block: {0}; find the cause before you restart the node")]
+    #[error(
+        "cannot finalize a decided block: {0}; see \"A decided block is invalid\" in the troubleshooting guide"
+    )]
     Finalize(FinalizeError<ReadError>),
     /// The driver could not write its log or the signing guard.
     #[error(transparent)]
@@ -78,9 +80,14 @@ impl Halt {
             Self::Driver(halt) if halt.is_taken_over() => Exit::Runtime,
             // The service manager must not restart the node.
             Self::Upgrade { .. }
-            | Self::Driver(pyralog_driver::Halt::Signer(
-                SignError::UnknownVote { .. } | SignError::GuardChanged,
-            )) => Exit::Config,
+            | Self::Driver(
+                pyralog_driver::Halt::Signer(
+                    SignError::UnknownVote { .. } | SignError::GuardChanged,
+                )
+                | pyralog_driver::Halt::DiscardedFinal { .. }
+                | pyralog_driver::Halt::SignedAfterDiscarded { .. }
+                | pyralog_driver::Halt::NoRoundsToDiscard { .. },
+            ) => Exit::Config,
             Self::App(AppError::Client(_)) | Self::Panic { .. } => Exit::Runtime,
             Self::Stopped(_)
             | Self::Prune(_)

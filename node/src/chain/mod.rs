@@ -182,6 +182,15 @@ where
         membership::log_rules(None, rules, self.proposer);
         let last = last_block(&self.replica)?;
         let store = Arc::clone(self.replica.store());
+        if let Some(rounds) = self.settings.discarded_rounds
+            && let Some(certificate) = store.certificate(rounds.height).map_err(OpenError::from)?
+            && rounds.contains(rounds.height, certificate.round())
+        {
+            return Err(pyralog_driver::Halt::DiscardedFinal {
+                height: rounds.height,
+            }
+            .into());
+        }
         let executor = Executor::new(self.replica.ledger, last);
         let now = Now {
             tick: self.clock.tick(),

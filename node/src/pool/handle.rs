@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pyralog_chain::mempool::{
-    BlockSpace, EvictionReason, PoolTransaction, Rejection, Source, Status,
-};
+use pyralog_chain::PendingTransactions;
+use pyralog_chain::mempool::{EvictionReason, Rejection, Source, Status};
 use pyralog_driver::FoundTransaction;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{
@@ -44,8 +43,7 @@ pub(super) enum ClientRequest {
 pub(super) enum ChainRequest {
     Candidates {
         base_fee: Amount,
-        space: BlockSpace,
-        reply: oneshot::Sender<Vec<PoolTransaction>>,
+        reply: oneshot::Sender<PendingTransactions>,
     },
     ResolveShortIds {
         ids: Vec<ShortId>,
@@ -212,19 +210,11 @@ impl PoolHandle {
     }
 
     /// Returns the candidates for the next block, best first.
-    pub(crate) async fn candidates(
-        &self,
-        base_fee: Amount,
-        space: BlockSpace,
-    ) -> Vec<PoolTransaction> {
+    pub(crate) async fn candidates(&self, base_fee: Amount) -> PendingTransactions {
         let (reply, candidates) = oneshot::channel();
-        let question = ChainRequest::Candidates {
-            base_fee,
-            space,
-            reply,
-        };
+        let question = ChainRequest::Candidates { base_fee, reply };
         if self.chain_requests.send(question).await.is_err() {
-            return Vec::new();
+            return PendingTransactions::default();
         }
         candidates.await.unwrap_or_default()
     }

@@ -4,15 +4,13 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::{
-    AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, BlockSpace, Included,
-    Limits, LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction,
-    Source, Submission, VerifiedBatch,
+    AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, Included, Limits,
+    LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction, Source,
+    Submission, VerifiedBatch,
 };
 use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
-use pyralog_genesis::Parameters;
 use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
@@ -93,11 +91,6 @@ pub(crate) struct Pool {
     pub(crate) threads: [NamedThread; 2],
 }
 
-fn whole_block(parameters: &Parameters) -> BlockSpace {
-    let Usage { bytes, compute } = Usage::block_capacity(parameters);
-    BlockSpace { bytes, compute }
-}
-
 /// Starts the mempool and its verifier at the last final block. The threads end when all
 /// handles are dropped.
 pub(crate) fn start(
@@ -133,7 +126,6 @@ pub(crate) fn start(
         events: news_in,
         candidates_before: BTreeSet::new(),
         metrics: Arc::clone(metrics),
-        whole_block: whole_block(&rules.parameters),
     };
     let threads = [
         spawn("pool", move |runtime| {
@@ -190,7 +182,6 @@ struct PoolThread {
     /// Best candidates at the previous check for overdue transactions.
     candidates_before: BTreeSet<TransactionId>,
     metrics: Arc<Metrics>,
-    whole_block: BlockSpace,
 }
 
 impl PoolThread {
@@ -307,10 +298,24 @@ impl PoolThread {
         }
     }
 
+    /// Announces the transactions that were withheld because the base fee was higher.
+    fn announce_newly_priced(&mut self, base_fee_before: Amount) {
+        let priced = self.pool.priced_since(base_fee_before).into_iter();
+        let ready: Vec<_> = priced
+            .map(|transaction| ReadyTransaction {
+                transaction,
+                from: None,
+            })
+            .collect();
+        if !ready.is_empty() {
+            let _ = self.events.try_send(PoolEvent::Ready(ready));
+        }
+    }
+
     /// Announces transactions again that should have been included by now.
     fn announce_overdue(&mut self) {
         let base_fee = self.pool.base_fee();
-        let candidates = self.pool.candidates(base_fee, self.whole_block);
+        let candidates = self.pool.candidates(base_fee);
         let candidates: Vec<PoolTransaction> =
             candidates.take(OVERDUE_COUNT_MAX).cloned().collect();
         let overdue = candidates
@@ -353,7 +358,7 @@ impl PoolThread {
 
     fn update_pending(&mut self) {
         let base_fee = self.pool.base_fee();
-        let mut candidates = self.pool.candidates(base_fee, self.whole_block);
+        let mut candidates = self.pool.candidates(base_fee);
         let has_pending = candidates.next().is_some() && !self.none_fits;
         self.pending.set(has_pending);
         let metrics = &self.metrics.mempool;
@@ -363,15 +368,10 @@ impl PoolThread {
     }
 
     fn on_chain_request(&mut self, request: ChainRequest) -> Result<(), Halt> {
+        let base_fee_before = self.pool.base_fee();
         match request {
-            ChainRequest::Candidates {
-                base_fee,
-                space,
-                reply,
-            } => {
-                let candidates: Vec<PoolTransaction> =
-                    self.pool.candidates(base_fee, space).cloned().collect();
-                let _ = reply.send(candidates);
+            ChainRequest::Candidates { base_fee, reply } => {
+                let _ = reply.send(self.pool.candidates(base_fee).collect());
             }
             ChainRequest::ResolveShortIds { ids, reply } => {
                 let resolve = |id| {
@@ -409,6 +409,7 @@ impl PoolThread {
                 self.update_pending();
             }
         }
+        self.announce_newly_priced(base_fee_before);
         Ok(())
     }
 
@@ -440,7 +441,6 @@ impl PoolThread {
         self.batch_policy.on_block(block.included.len());
         self.admission.set_parameters(block.config.parameters);
         self.pool.set_config(&block.config);
-        self.whole_block = whole_block(&block.config.parameters);
         self.accounts
             .add(height, block.included.len(), Arc::clone(&block.writes));
         let tip = NewTip {

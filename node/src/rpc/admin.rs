@@ -12,8 +12,9 @@ use std::path::PathBuf;
 
 use hyper::header::{AUTHORIZATION, HeaderMap};
 use jsonrpsee::Extensions;
-use pyralog_api::{RpcError, RpcErrorKind};
-use pyralog_primitives::Hash;
+use pyralog_api::{RpcError, RpcErrorKind, simulation_consent};
+use pyralog_primitives::transaction::TransactionBody;
+use pyralog_primitives::{Hash, Signature};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
@@ -69,6 +70,32 @@ pub(super) fn require_admin(caller: &Extensions) -> Result<(), RpcError> {
     Err(RpcError::new(
         RpcErrorKind::Unauthorized,
         "admin_token_required",
+        message,
+    ))
+}
+
+/// Fails if a simulation needs the consent of its sender, and the client has neither that nor the admin token.
+pub(super) fn authorize_simulation(
+    caller: &Extensions,
+    body: &TransactionBody,
+    signature: Option<Signature>,
+) -> Result<(), RpcError> {
+    let Some(consent) = simulation_consent(body) else {
+        return Ok(());
+    };
+    if require_admin(caller).is_ok()
+        || signature.is_some_and(|signature| body.sender.verify(&consent, &signature).is_ok())
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "simulating SQL requires the consent of the sender: pass its signature of the text `simulate {}` as \
+         `signature`, or send the admin token",
+        body.id()
+    );
+    Err(RpcError::new(
+        RpcErrorKind::Unauthorized,
+        "signature_required",
         message,
     ))
 }

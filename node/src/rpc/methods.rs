@@ -20,11 +20,13 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
-    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, TransactionId, WorkNonce,
+    Address, DurationMs, Hash, Height, LeafIndex, Nonce, PublicKey, Signature, TransactionId,
+    WorkNonce,
 };
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
+use super::admin::authorize_simulation;
 use super::context::RpcContext;
 use super::errors::stopping_error;
 use super::query::Query;
@@ -70,8 +72,11 @@ impl PyralogServer for RpcHandler {
 
     async fn simulate_transaction(
         &self,
+        caller: &Extensions,
         body: Hex<TransactionBody>,
+        signature: Option<Signature>,
     ) -> RpcResult<SimulationResult> {
+        authorize_simulation(caller, &body.0, signature)?;
         self.read_blocking(move |context| reads::simulate(context, &body.0))
             .await
     }

@@ -66,13 +66,14 @@ export class Client extends Methods {
 
   /** Builds a body that is ready to be signed. Throws a `TransactionError` if it would fail. */
   async prepare(
-    sender: t.PublicKey,
+    from: t.PublicKey | SigningKey,
     actions: t.Action[],
     options: TransactionOptions = {},
   ): Promise<t.TransactionBody> {
+    const sender = publicKeyOf(from);
     let compute = options.computeMax;
     if (compute === undefined) {
-      const { receipt, failure } = await this.simulate(sender, actions, options);
+      const { receipt, failure } = await this.simulate(from, actions, options);
       if ("failed" in receipt.outcome) {
         const { action, code } = receipt.outcome.failed;
         throw new TransactionError(failure ?? `code_${code}`, `action ${action} would fail: ${failure}`);
@@ -84,17 +85,20 @@ export class Client extends Methods {
     return buildBody(await this.status(), { sender, nonce, actions, compute }, options);
   }
 
-  /** Simulates actions on the last block, without the sender's pending transactions. */
+  /** Simulates actions on the last block, without the sender's pending transactions. SQL needs the signing key. */
   async simulate(
-    sender: t.PublicKey,
+    from: t.PublicKey | SigningKey,
     actions: t.Action[],
     options: TransactionOptions = {},
   ): Promise<t.SimulationResult> {
+    const sender = publicKeyOf(from);
     for (let attempt = 1; ; attempt++) {
       // A simulation accepts only the current nonce, which changes when a pending transaction becomes final.
       const [status, { nonce }] = await Promise.all([this.status(), this.account(addressOf(sender))]);
-      const simulateWith = (compute: bigint) =>
-        this.simulateTransaction(buildBody(status, { sender, nonce, actions, compute }, options));
+      const simulateWith = (compute: bigint) => {
+        const body = buildBody(status, { sender, nonce, actions, compute }, options);
+        return this.simulateTransaction(body, simulationConsent(from, body));
+      };
       try {
         return await (options.computeMax === undefined
           ? searchCompute(simulateWith)
@@ -108,7 +112,7 @@ export class Client extends Methods {
 
   /** Prepares, signs and submits a transaction. Await it before you send the next one of the same key. */
   async send(key: SigningKey, actions: t.Action[], options?: TransactionOptions): Promise<t.TransactionId> {
-    return this.submit(signTransaction(await this.prepare(key.publicKey, actions, options), key));
+    return this.submit(signTransaction(await this.prepare(key, actions, options), key));
   }
 
   /** Submits a transaction, and returns its locally computed id. Submitting it again is safe. */
@@ -210,4 +214,14 @@ async function searchCompute(
 /** Rethrows an error, unless the same request may succeed later. */
 export function ignoreRetryable(error: unknown): undefined {
   if (!(error instanceof PyralogError && error.retryable)) throw error;
+}
+
+function publicKeyOf(key: t.PublicKey | SigningKey): t.PublicKey {
+  return typeof key === "string" ? key : key.publicKey;
+}
+
+/** Returns the signature that a simulation of SQL needs. It is not valid for the transaction. */
+function simulationConsent(key: t.PublicKey | SigningKey, body: t.TransactionBody): t.Signature | undefined {
+  if (typeof key === "string" || !body.actions.some((action) => "sql" in action)) return undefined;
+  return key.sign(new TextEncoder().encode(`pyralog text v1\0simulate ${transactionId(body)}`));
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use pyralog_sim::{Protocol, Seed};
-use pyralog_world::{Outcome, run};
+use pyralog_world::{Faults, Outcome, run};
 
 use super::seeds::{each_seed, heading};
 use super::{SimArgs, SimError};
@@ -37,7 +37,7 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
             validators,
             transfers: TRANSFER_COUNT,
             has_sql: true,
-            has_faults: true,
+            faults: Faults::Benign,
             has_idle_work: true,
         };
         let outcome = run(&options, kind, |own| protocol.new_engine(own));
@@ -73,6 +73,7 @@ impl fmt::Display for NodeSweepReport {
             silenced,
             sql_commits,
             sql_conflicts,
+            offences: _,
         } = self.totals;
         writeln!(f, "  final blocks                       {heights:>12}")?;
         writeln!(f, "  restarts                           {restarts:>12}")?;

@@ -56,7 +56,7 @@ restart_tests! {
 }
 
 /// Mines the node's next job as the specification describes it, without the code of the node.
-async fn mine_block(node: &Node) {
+pub(crate) async fn mine_block(node: &Node) {
     let client = node.process.client();
     let head = node.process.status().await.head_height;
     eventually("the node accepts a nonce", async || {

@@ -80,7 +80,7 @@ pub(crate) fn genesis_document(engine: ConsensusKind) -> String {
 pub(crate) struct Node {
     /// Declared first, so that it is killed before its files are deleted.
     pub(crate) process: NodeProcess,
-    command: NodeCommand,
+    pub(crate) command: NodeCommand,
     pub(crate) sandbox: Sandbox,
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pyralog_consensus::{Message, Position, Statement, Step};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::attestation::{Attestation, Link};
+use pyralog_primitives::block::Header;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, BlockId, Height, Round, StateRoot};
 
@@ -61,6 +62,18 @@ pub enum InvariantViolation {
         /// Second signed statement.
         other: Box<Statement>,
     },
+    /// An honest validator voted for a block that is not a child of its last final block.
+    #[error(
+        "{validator} voted at height {height} for block {block}, which is not a child of its last final block"
+    )]
+    WrongParent {
+        /// Address of the validator.
+        validator: Address,
+        /// Height of the vote.
+        height: Height,
+        /// The block.
+        block: BlockId,
+    },
     /// An honest node was accused, reported an unexpected warning, or stopped.
     #[error("node {node}: {what}")]
     UnexpectedEvent {
@@ -88,6 +101,8 @@ pub(crate) struct SafetyChecker {
     prevotes: BTreeMap<(Height, Round, BlockId), BTreeSet<Address>>,
     links: BTreeMap<Address, Vec<Link>>,
     blocks: BTreeMap<Height, (BlockId, StateRoot)>,
+    /// Parents of all blocks that were built.
+    parents: BTreeMap<BlockId, BlockId>,
 }
 
 impl SafetyChecker {
@@ -98,6 +113,21 @@ impl SafetyChecker {
             prevotes: BTreeMap::new(),
             links: BTreeMap::new(),
             blocks: BTreeMap::new(),
+            parents: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn record_built(&mut self, header: &Header) {
+        self.parents.insert(header.id(), header.parent);
+    }
+
+    /// Counts a message toward a quorum of prevotes, also one of a faulty validator.
+    pub(crate) fn record_prevote(&mut self, message: &Message) {
+        if let Message::Vote(vote) = message
+            && let (VoteKind::Prevote, Some(value)) = (vote.kind, vote.value)
+        {
+            let voters = self.prevotes.entry((vote.height, vote.round, value));
+            voters.or_default().insert(vote.validator);
         }
     }
 
@@ -121,14 +151,19 @@ impl SafetyChecker {
             });
         }
         if let Statement::Vote {
-            kind: VoteKind::Prevote,
             height,
-            round,
-            value: Some(value),
+            value: Some(block),
+            ..
         } = statement
         {
-            let position = (height, round, value);
-            self.prevotes.entry(position).or_default().insert(validator);
+            let last = height.previous().and_then(|last| self.blocks.get(&last));
+            if self.parents.get(&block) != Some(last.map_or(&BlockId::ZERO, |(id, _)| id)) {
+                return Err(InvariantViolation::WrongParent {
+                    validator,
+                    height,
+                    block,
+                });
+            }
         }
         let begin = Position {
             height: statement.height(),

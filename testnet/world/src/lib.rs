@@ -20,14 +20,15 @@
 //!   of this one in a log.
 //! - No validator loses what it had prepared, or is locked on: a validator without its
 //!   logs signs nothing more at that height.
-//! - Without Byzantine validators, no node is accused, reports any other warning, or
-//!   stops.
+//! - An honest validator votes only for a child of its last final block.
+//! - No honest node is accused, reports any other warning, or stops.
 //! - After all faults have ended, all transactions of clients become final on all nodes.
 //! - At the end, the tables of a shared database show each successful transaction once, and satisfy their
 //!   constraints. Without staking and mining, balances and burned fees add up to the initial supply.
 //!
 //! All random choices come from one [`Seed`], so a failed run can be replayed.
 
+mod adversary;
 mod bank;
 mod checks;
 mod fault;
@@ -39,4 +40,4 @@ mod store;
 mod world;
 
 pub use checks::InvariantViolation;
-pub use world::{NODE_COUNT_MAX, Options, Outcome, Seed, run};
+pub use world::{Faults, NODE_COUNT_MAX, Options, Outcome, Seed, run};

@@ -160,6 +160,7 @@ impl<E: Engine> Node<E> {
             drift_max: genesis.parameters().time_drift_max,
             has_peers: genesis.validators().len() != 1,
             is_miner: true,
+            discarded_rounds: None,
         };
         let clocks = Now {
             tick: Tick::new(0),

@@ -17,6 +17,7 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{Address, Height, TransactionId};
 
+use crate::adversary::{ADVERSARY, Adversary};
 use crate::bank::{Bank, CLIENTS};
 use crate::checks::{InvariantViolation, SafetyChecker};
 use crate::fault::{self, FAULTS_END, Fault, Kind, Micros, UnsyncedOutcome};
@@ -60,11 +61,20 @@ pub struct Options {
     pub transfers: u32,
     /// Enables clients of a shared database.
     pub has_sql: bool,
-    /// Enables faults.
-    pub has_faults: bool,
+    /// Faults to inject.
+    pub faults: Faults,
     /// Set if drivers get idle time, in which the signing guards make signatures durable.
     /// Without it, signatures are only in the logs, and no fault deletes those.
     pub has_idle_work: bool,
+}
+
+/// Kinds of faults in a simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Faults {
+    /// Faults of processes, disks, clocks and links. One validator may lose its logs.
+    Benign,
+    /// The same, but instead of losing its logs, one validator replays and recombines messages.
+    Byzantine,
 }
 
 /// Seed of a simulation.
@@ -98,6 +108,8 @@ pub struct Outcome {
     pub lost: usize,
     /// Heights at which a validator abstained because it had lost its logs.
     pub silenced: usize,
+    /// Offences of the faulty validator that a node has noticed.
+    pub offences: usize,
     /// SQL transactions that succeeded.
     pub sql_commits: usize,
     /// SQL transactions that failed in their block.
@@ -112,6 +124,7 @@ impl AddAssign for Outcome {
         self.served += other.served;
         self.lost += other.lost;
         self.silenced += other.silenced;
+        self.offences += other.offences;
         self.sql_commits += other.sql_commits;
         self.sql_conflicts += other.sql_conflicts;
     }
@@ -158,6 +171,7 @@ struct World<E, F> {
     queue: BTreeMap<(Micros, u64), (usize, u64, NodeEvent)>,
     count: u64,
     faults: Vec<Fault>,
+    adversary: Option<Adversary>,
     has_idle_work: bool,
     /// Starts and ends of faults, and actions of clients.
     scheduled_actions: BTreeMap<(Micros, u64), ScheduledAction>,
@@ -183,13 +197,9 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             .map(|number| Node::new(key(number), &genesis))
             .collect();
         let mut chance = TestRng::new(options.seed.get());
-        let faults = if options.has_faults {
-            // Losing the logs would also lose the signatures since the last idle work of
-            // the driver.
-            fault::draw(&mut chance, nodes.len(), options.has_idle_work)
-        } else {
-            Vec::new()
-        };
+        // Losing the logs would also lose the signatures since the last idle work of the driver.
+        let has_amnesia = options.has_idle_work && options.faults == Faults::Benign;
+        let faults = fault::draw(&mut chance, nodes.len(), has_amnesia);
         let mut world = Self {
             engine,
             nodes,
@@ -198,6 +208,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             queue: BTreeMap::new(),
             count: 0,
             faults,
+            adversary: (options.faults == Faults::Byzantine)
+                .then(|| Adversary::new(&genesis, options.seed.get())),
             has_idle_work: options.has_idle_work,
             scheduled_actions: BTreeMap::new(),
             transfers: BTreeMap::new(),
@@ -591,15 +603,30 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.outcome.served += 1;
                 self.send(who, Recipients::Peer(to), &blocks.respond(request).into())?;
             }
+            Command::Report { peer, .. } if self.is_faulty(peer.get().address()) => {}
             Command::Report { peer, violation } => {
                 return Err(surprise(format!("it reported peer {peer}: {violation}")));
             }
-            Command::Warn(Warning::LogLost { .. }) if self.nodes[who].is_amnesiac => {
-                self.outcome.silenced += 1;
-            }
-            Command::Warn(warning) => return Err(surprise(warning.to_string())),
+            Command::Warn(warning) => self.on_warning(who, &warning).map_err(surprise)?,
         }
         Ok(())
+    }
+
+    fn on_warning(&mut self, who: usize, warning: &Warning) -> Result<(), String> {
+        match warning {
+            Warning::LogLost { .. } if self.nodes[who].is_amnesiac => self.outcome.silenced += 1,
+            Warning::Offence(offence) if self.is_faulty(offence.validator) => {
+                self.outcome.offences += 1;
+            }
+            _ if self.is_faulty(self.nodes[who].peer().get().address()) => {}
+            _ => return Err(warning.to_string()),
+        }
+        Ok(())
+    }
+
+    fn is_faulty(&self, validator: Address) -> bool {
+        self.adversary.is_some()
+            && self.nodes[usize::from(ADVERSARY)].peer().get().address() == validator
     }
 
     /// Builds a block from the transactions in the mempool of this node.
@@ -626,6 +653,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         })?;
         running.pool.drop_used(&built.skipped);
         running.none_fits = !is_empty && built.block.transactions.is_empty();
+        self.safety_checker.record_built(&built.block.header);
         self.schedule_after(who, LEDGER_SPAN, Event::Built(built.block));
         Ok(())
     }
@@ -675,7 +703,16 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         message: &NetworkMessage,
     ) -> Result<(), InvariantViolation> {
         let own = self.nodes[who].peer();
+        let is_faulty = self.is_faulty(own.get().address());
+        if let Some(adversary) = &mut self.adversary {
+            adversary.observe(message, is_faulty);
+        }
         if let NetworkMessage::Consensus(message) = message {
+            self.safety_checker.record_prevote(message);
+        }
+        if let NetworkMessage::Consensus(message) = message
+            && !is_faulty
+        {
             let durable = self.nodes[who].check_durable(message);
             durable.map_err(|what| InvariantViolation::UnexpectedEvent { node: who, what })?;
             if message.sender() == Some(own.get().address()) {
@@ -704,9 +741,18 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.outcome.lost += 1;
                 continue;
             }
-            let at = self.now + self.chance.between(LINK_SPAN.0, LINK_SPAN.1);
-            let message = Box::new(message.clone());
-            self.schedule_at(other, at, NodeEvent::Receive { from: own, message });
+            let sent = match &mut self.adversary {
+                Some(adversary) if is_faulty && self.now < FAULTS_END => adversary.tamper(message),
+                _ => vec![(0, message.clone())],
+            };
+            for (delay, message) in sent {
+                if let NetworkMessage::Consensus(message) = &message {
+                    self.safety_checker.record_prevote(message);
+                }
+                let at = self.now + delay + self.chance.between(LINK_SPAN.0, LINK_SPAN.1);
+                let message = Box::new(message);
+                self.schedule_at(other, at, NodeEvent::Receive { from: own, message });
+            }
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
-use pyralog_world::{Options, Outcome, Seed, run};
+use pyralog_world::{Faults, Options, Outcome, Seed, run};
 
 fn pbft(own: Option<Address>) -> Pbft {
     let settings = pyralog_pbft::Settings {
@@ -44,7 +44,7 @@ fn options(seed: u64) -> Options {
         validators: 4,
         transfers: 40,
         has_sql: false,
-        has_faults: true,
+        faults: Faults::Benign,
         has_idle_work: true,
     }
 }
@@ -110,6 +110,31 @@ fn tendermint_network_keeps_equal_copies_of_a_shared_database() {
     check_coverage(total, 6);
     assert_covered(total.sql_commits, 200);
     assert_covered(total.sql_conflicts, 50);
+}
+
+fn with_adversary(options: &mut Options) {
+    (options.faults, options.transfers) = (Faults::Byzantine, 8);
+}
+
+#[test]
+fn tendermint_withstands_recombined_messages() {
+    assert_covered(
+        sweep(with_adversary, ConsensusKind::Tendermint, tendermint).offences,
+        50,
+    );
+}
+
+#[test]
+fn pbft_withstands_recombined_messages() {
+    assert_covered(
+        sweep(with_adversary, ConsensusKind::Pbft, pbft).offences,
+        50,
+    );
+}
+
+#[test]
+fn pos_withstands_replayed_messages() {
+    sweep(with_adversary, ConsensusKind::Pos, |_| AnyEngine::Idle);
 }
 
 #[test]

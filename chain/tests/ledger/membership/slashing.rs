@@ -2,7 +2,7 @@
 
 use pyralog_chain::membership::ValidatorStatus;
 use pyralog_genesis::StakeParameters;
-use pyralog_primitives::{BasisPoints, BlockCount, TimestampMs};
+use pyralog_primitives::{Amount, BasisPoints, BlockCount, TimestampMs};
 
 use super::actions::{TOKEN, delegate, double_vote, redelegate, report, undelegate, validator};
 use super::network::{Network, SECOND, set_of, short_staking, staking_genesis};
@@ -26,8 +26,40 @@ fn include_evidence(network: &mut Network, accused: usize, height: u64) {
 }
 
 #[test]
+fn operator_never_gains_by_reporting_itself() {
+    for own in [0, 1, 10, 4000] {
+        for delegated in [1, 1000, 30_000, 900_000] {
+            let mut network = network_with(&short_staking());
+            network.submit(DELEGATOR, delegate(3, delegated * TOKEN));
+            network.run_to(12);
+            if own < 4000 {
+                network.submit(3, undelegate(3, Some((4000 - own) * TOKEN)));
+            }
+            network.run_block();
+            let (balance, stake) = (network.balance(3), network.stake(3));
+            network.submit(3, report(&double_vote(network.hash(), 3, 13)));
+            let fee = network.run_block().receipts[0].fee_paid.get();
+            assert!(network.stake(3) < stake);
+            let own_loss = (stake - network.stake(3)) * own / (own + delegated);
+            let reward = network.balance(3) + fee - balance;
+            assert!(
+                reward <= own_loss / 10,
+                "{own} and {delegated}: {reward} for {own_loss}"
+            );
+        }
+    }
+}
+
+fn with_self_stake_of_1000() -> StakeParameters {
+    StakeParameters {
+        self_stake_min: Amount::from_tokens(1000),
+        ..short_staking()
+    }
+}
+
+#[test]
 fn small_offender_loses_minimum_once() {
-    let mut network = network_with(&short_staking());
+    let mut network = network_with(&with_self_stake_of_1000());
     network.run_to(2);
     network.submit(DELEGATOR, report(&double_vote(network.hash(), 3, 2)));
     let fee = network.run_block().receipts[0].fee_paid.get();
@@ -48,7 +80,7 @@ fn small_offender_loses_minimum_once() {
 
 #[test]
 fn correlated_offence_raises_earlier_slash() {
-    let mut network = network_with(&short_staking());
+    let mut network = network_with(&with_self_stake_of_1000());
     network.run_to(1);
     // 9 × 10%² = 9%.
     include_evidence(&mut network, 1, 1);
@@ -57,9 +89,9 @@ fn correlated_offence_raises_earlier_slash() {
     include_evidence(&mut network, 2, 1);
     assert_eq!(network.stake(1), 7696 * TOKEN);
     assert_eq!(network.stake(2), 46_176 * TOKEN / 10);
-    // The proposer receives 5% of 900 and of 1,382.4, and nothing of the raise by 1,404.
-    assert_eq!(network.balance(0), 100_011_412 * TOKEN / 100);
-    assert_eq!(network.economy().burned.get(), 357_228 * TOKEN / 100);
+    // The proposer receives 5% of 900, 5% of 1,000 of the 1,382.4, and nothing of the raise by 1,404.
+    assert_eq!(network.balance(0), 1_000_095 * TOKEN);
+    assert_eq!(network.economy().burned.get(), 359_140 * TOKEN / 100);
 }
 
 #[test]
@@ -82,7 +114,7 @@ fn validator_cannot_lower_its_slash_by_leaving_before_the_offence() {
 /// Returns a network at height 110 in which 200 tokens were undelegated from validator 3, and 400
 /// redelegated to validator 2. They left at height 2, so they count as bonded until height 11.
 fn network_with_departed_stake(offence_height: u64) -> Network {
-    let mut network = network_with(&short_staking());
+    let mut network = network_with(&with_self_stake_of_1000());
     network.submit(DELEGATOR, delegate(3, 600 * TOKEN));
     network.run_block();
     network.submit(DELEGATOR, undelegate(3, Some(200 * TOKEN)));

@@ -80,7 +80,8 @@ impl<'a> BatchSubmitter<'a> {
             nonce: None,
             valid_for: VALID_FOR,
         };
-        let draft = request.prepare(node, &node.request(PyralogClient::node_status)?)?;
+        let status = node.request(PyralogClient::node_status)?;
+        let draft = request.prepare(node, &status, |consent| Ok(self.key.sign(consent)))?;
         let id = submit(node, draft.body.sign(&self.key).map_err(SendError::Sign)?)?.transaction;
         let wanted = WaitOptions {
             provable: false,

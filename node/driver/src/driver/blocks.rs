@@ -110,6 +110,11 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 return;
             }
         };
+        // A proposal names only an id, which may be that of a block of any height.
+        if !self.current.is_parent_of(&body.block.header) {
+            self.complete_check(block, Verdict::InvalidBlock);
+            return;
+        }
         let validity = candidate.validity;
         if fresh.is_some_and(|fresh| !self.is_acceptable(&body.block, fresh)) {
             self.complete_check(block, Verdict::InvalidProposal);
@@ -127,6 +132,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         }
         match validity {
+            // The ledger is moving on to another parent.
+            Validity::Unknown if matches!(self.stage, Stage::Finalizing) => {}
             Validity::Unknown => {
                 self.candidates
                     .get_or_create_needed(block, self.current.height)

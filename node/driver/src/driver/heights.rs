@@ -7,10 +7,12 @@ use pyralog_chain::FullBlock;
 use pyralog_consensus::{Engine, Input, Record, Start, verify_certificate};
 use pyralog_disk::Disk;
 use pyralog_forks::LastFinal;
+use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::Height;
 use pyralog_primitives::certificate::Certificate;
 
 use super::{Driver, HeightContext, NON_DURABLE_COUNT_MAX, Stage, TimerKind};
+use crate::discarded_rounds::DiscardedRounds;
 use crate::error::{Halt, Warning};
 use crate::logs::{Entry, StartHeightOutcome, StoredEntry};
 use crate::signer::Signer;
@@ -19,6 +21,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Starts the next height, once the block two heights before is durable and its log
     /// can be reused.
     pub(super) fn start_height_if_ready(&mut self) -> Result<(), Halt> {
+        self.check_discarded_rounds()?;
         if self.durable_height < self.handover_height {
             return Ok(());
         }
@@ -54,6 +57,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 Vec::new()
             }
         };
+        let records = self.discard_rounds(records)?;
         let next = &self.current;
         self.inputs.push_back(Input::Start(Start {
             height,
@@ -71,6 +75,64 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             self.handle_blocked_sole_validator(height)?;
         }
         self.apply_synced_block()
+    }
+
+    /// Logs the rounds that the operator discards at this height, and returns the records of the later rounds.
+    fn discard_rounds(&mut self, mut records: Vec<Record>) -> Result<Vec<Record>, Halt> {
+        let height = self.current.height;
+        let last_logged = |records: &[Record]| {
+            records
+                .iter()
+                .enumerate()
+                .rev()
+                .find_map(|(index, record)| match record {
+                    Record::Discarded(last) => Some((index, *last)),
+                    _ => None,
+                })
+        };
+        if let Some(DiscardedRounds { last, .. }) = self
+            .settings
+            .discarded_rounds
+            .filter(|one| one.height == height)
+            && last_logged(&records).is_none_or(|(_, logged)| logged < last)
+        {
+            // The validator would forget its votes and its lock in rounds that still count.
+            let signed = self
+                .signer
+                .iter()
+                .flat_map(|signer| signer.signed_positions(height));
+            if let Some(round) = signed
+                .map(|(position, _)| position.round)
+                .find(|round| *round > last)
+            {
+                return Err(Halt::SignedAfterDiscarded { height, round });
+            }
+            let record = Record::Discarded(last);
+            self.write_log(Entry::Record(&record))?;
+            self.sync_log()?;
+            records.push(record);
+        }
+        let logged = last_logged(&records);
+        self.discarded_rounds = logged.map(|(_, last)| DiscardedRounds { height, last });
+        Ok(records.split_off(logged.map_or(0, |(index, _)| index)))
+    }
+
+    /// Fails if the operator discards rounds of this height, and its consensus has none.
+    fn check_discarded_rounds(&self) -> Result<(), Halt> {
+        let (height, kind) = (self.current.height, self.current.consensus.kind());
+        let has_rounds = matches!(
+            kind,
+            ConsensusKind::Pbft | ConsensusKind::Tendermint | ConsensusKind::Zoned
+        );
+        if !has_rounds
+            && self
+                .settings
+                .discarded_rounds
+                .is_some_and(|one| one.height == height)
+        {
+            return Err(Halt::NoRoundsToDiscard { height, kind });
+        }
+        Ok(())
     }
 
     /// Handles a sole validator that may not sign. Full nodes may have the blocks that it

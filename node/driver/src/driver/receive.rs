@@ -29,7 +29,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             // before durable.
             let durable = height.previous().and_then(Height::previous);
             self.sync.on_status(from, durable.unwrap_or_default());
-            if self.validators_at(height).is_some() {
+            let mut discarded = self
+                .settings
+                .discarded_rounds
+                .iter()
+                .chain(&self.discarded_rounds);
+            if self.validators_at(height).is_some()
+                && !discarded.any(|rounds| rounds.covers(&message))
+            {
                 near.push((from, message));
             }
         }

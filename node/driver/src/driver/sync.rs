@@ -232,6 +232,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 Violation::Sync(pyralog_sync::Violation::Certificate(violation)),
             );
         }
+        // Only the settings count here, so that a node that has discarded rounds by mistake can sync again.
+        if let Some(rounds) = self.settings.discarded_rounds {
+            self.sync.reject_if(height, self.now.tick, |block| {
+                rounds.contains(height, block.certificate.round())
+            });
+        }
         let is_due = self.check_synced_block()?;
         if is_due == Some(false) && !matches!(self.stage, Stage::Finalizing) {
             self.sync.reject_if(height, self.now.tick, |_| true);

@@ -9,9 +9,9 @@ use pyralog_chain::{Application, Tip};
 use pyralog_consensus::{Engine, Tick};
 use pyralog_disk::MemoryDisk;
 use pyralog_driver::{
-    BlockMessage, BlockTemplate, Command, ConsensusLogs, Driver, Event, Executor, FoundTransaction,
-    HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt, Settings, Violation,
-    Warning,
+    BlockMessage, BlockTemplate, Command, ConsensusLogs, DiscardedRounds, Driver, Event, Executor,
+    FoundTransaction, HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt, Settings,
+    Violation, Warning,
 };
 use pyralog_genesis::Genesis;
 use pyralog_guard::Guard;
@@ -21,7 +21,7 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_primitives::{BlockId, Height, ShortId, SignedTransactionId, TimestampMs};
+use pyralog_primitives::{BlockId, Height, ShortId, SignedTransactionId, StateRoot, TimestampMs};
 use pyralog_sync::FinalBlocks;
 
 use crate::durable::{Entry, check_durable, durable_entries};
@@ -78,6 +78,9 @@ pub(crate) struct Node<E> {
     pub(crate) paused: PausedCommands,
     pub(crate) activity: Activity,
     pub(crate) has_peers: bool,
+    pub(crate) discarded_rounds: Option<DiscardedRounds>,
+    /// Set to simulate a defective release, which builds blocks with a wrong state root and votes for them.
+    pub(crate) is_defective: bool,
     /// Error of the wall clock in milliseconds.
     pub(crate) skew: i64,
     started_at: u64,
@@ -100,6 +103,8 @@ impl<E: Engine> Node<E> {
             paused: PausedCommands::default(),
             activity: Activity::default(),
             has_peers: genesis.validator_set().count() > 1,
+            discarded_rounds: None,
+            is_defective: false,
             skew: 0,
             started_at: 0,
         }
@@ -111,6 +116,7 @@ impl<E: Engine> Node<E> {
             genesis: self.genesis.hash(),
             drift_max: self.genesis.parameters().time_drift_max,
             is_miner: false,
+            discarded_rounds: self.discarded_rounds,
             has_peers: self.has_peers,
         };
         let [even, odd, guard] = self.disks.clone();
@@ -272,7 +278,8 @@ impl<E: Engine> Node<E> {
             }
             Command::Check(body) => {
                 let checked = self.executor.validate(&body);
-                let is_valid = checked.map_err(|error| error.to_string())?.is_ok();
+                let is_valid =
+                    checked.map_err(|error| error.to_string())?.is_ok() || self.is_defective;
                 let block = body.block.id();
                 self.activity.checked.push((block, is_valid));
                 let event = Event::Checked { block, is_valid };
@@ -356,7 +363,10 @@ impl<E: Engine> Node<E> {
         let mut pending: Vec<Transaction> = pending.cloned().collect();
         pending.sort_by_key(|transaction| transaction.body.nonce);
         let built = self.executor.build(template, &mut pending.into_iter());
-        let block = built.map_err(|error| error.to_string())?.block;
+        let mut block = built.map_err(|error| error.to_string())?.block;
+        if self.is_defective {
+            Arc::make_mut(&mut block).header.state_root = StateRoot::ZERO;
+        }
         self.activity.built.push(Arc::clone(&block));
         Ok(Event::Built(block))
     }

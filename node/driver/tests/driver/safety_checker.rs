@@ -16,6 +16,8 @@ pub(crate) struct SafetyChecker {
     has_locks: bool,
     sent: BTreeMap<Address, BTreeMap<Position, Statement>>,
     prevotes: BTreeMap<(Height, Round, BlockId), BTreeSet<Address>>,
+    /// Last position whose precommits bind nobody.
+    released: Option<Position>,
     /// Final blocks, as reported by the first node that finalized each.
     final_blocks: BTreeMap<Height, BlockId>,
 }
@@ -26,6 +28,7 @@ impl SafetyChecker {
             has_locks: kind == ConsensusKind::Tendermint,
             sent: BTreeMap::new(),
             prevotes: BTreeMap::new(),
+            released: None,
             final_blocks: BTreeMap::new(),
         }
     }
@@ -42,6 +45,7 @@ impl SafetyChecker {
             .range(..now.position())
             .map(|(_, statement)| *statement)
             .filter(|statement| statement.height() == now.height())
+            .filter(|statement| Some(statement.position()) > self.released)
             .collect();
         for earlier in earlier {
             self.check_precommit(validator, earlier, now, validators);
@@ -94,6 +98,11 @@ impl SafetyChecker {
             }
             _ => {}
         }
+    }
+
+    /// Releases the validators from their precommits so far. They still must not double-sign.
+    pub(crate) fn release_locks(&mut self) {
+        self.released = self.sent.values().flat_map(BTreeMap::keys).copied().max();
     }
 
     /// Checks that no other block is final at this height.

@@ -135,6 +135,7 @@ impl TestNetwork {
                 drift_max: genesis.parameters().time_drift_max,
                 has_peers: true,
                 is_miner: false,
+                discarded_rounds: None,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), Some(proposer)),

@@ -194,6 +194,7 @@ impl FullNode {
                 drift_max: genesis.parameters().time_drift_max,
                 has_peers: true,
                 is_miner: false,
+                discarded_rounds: None,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), None),

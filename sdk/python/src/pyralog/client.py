@@ -92,7 +92,7 @@ class Client(Methods):
         return result.from_json(post(self._http, self.url, method, params, self._timeout))
 
     def prepare(
-        self, sender: t.PublicKey, actions: list[t.Action], options: TransactionOptions = _DEFAULTS
+        self, sender: t.PublicKey | SigningKey, actions: list[t.Action], options: TransactionOptions = _DEFAULTS
     ) -> t.TransactionBody:
         """Builds a body that is ready to be signed. Raises a `TransactionError` if it would fail."""
         compute = options.compute_max
@@ -104,22 +104,24 @@ class Client(Methods):
                 raise TransactionError(reason, f"action {outcome['failed']['action']} would fail: {reason}")
             # The compute of a transaction does not depend on the state, so the simulated value is exact.
             compute = result["receipt"]["compute_used"]
+        sender = _public_key(sender)
         nonce = self.next_nonce(address_of(sender)) if options.nonce is None else options.nonce
         return _build_body(self.status(), sender, nonce, actions, options, compute)
 
     def simulate(
-        self, sender: t.PublicKey, actions: list[t.Action], options: TransactionOptions = _DEFAULTS
+        self, sender: t.PublicKey | SigningKey, actions: list[t.Action], options: TransactionOptions = _DEFAULTS
     ) -> t.SimulationResult:
-        """Simulates actions on the last block, without the sender's pending transactions."""
+        """Simulates actions on the last block, without the sender's pending transactions. SQL needs the signing key."""
         attempts_left = _NONCE_ATTEMPTS_MAX
         while True:
             # A simulation accepts only the current nonce, which changes when a pending transaction becomes final.
-            nonce = self.account(address_of(sender))["nonce"]
-            build = partial(_build_body, self.status(), sender, nonce, actions, options)
+            nonce = self.account(address_of(_public_key(sender)))["nonce"]
+            build = partial(_build_body, self.status(), _public_key(sender), nonce, actions, options)
+            simulate = partial(self._simulate_with, sender, build)
             try:
                 if options.compute_max is None:
-                    return self._search_compute(build)
-                return self.simulate_transaction(build(options.compute_max))
+                    return self._search_compute(simulate)
+                return simulate(options.compute_max)
             except RpcError as error:
                 attempts_left -= 1
                 if error.reason != "nonce_too_low" or not attempts_left:
@@ -129,7 +131,7 @@ class Client(Methods):
         self, key: SigningKey, actions: list[t.Action], options: TransactionOptions = _DEFAULTS
     ) -> t.TransactionId:
         """Prepares, signs and submits a transaction. Threads must not send for the same key at once."""
-        return self.submit(sign_transaction(self.prepare(key.public_key, actions, options), key))
+        return self.submit(sign_transaction(self.prepare(key, actions, options), key))
 
     def submit(self, transaction: t.Transaction) -> t.TransactionId:
         """Submits a transaction, and returns its locally computed id. Submitting it again is safe."""
@@ -177,7 +179,16 @@ class Client(Methods):
             after = item["block"]["header"]["height"] if "block" in item else item["lagged"]["to"]
             yield item
 
-    def _search_compute(self, build: Callable[[int], t.TransactionBody]) -> t.SimulationResult:
+    def _simulate_with(
+        self, sender: t.PublicKey | SigningKey, build: Callable[[int], t.TransactionBody], compute: int
+    ) -> t.SimulationResult:
+        body, consent = build(compute), None
+        if isinstance(sender, SigningKey) and any("sql" in action for action in body["actions"]):
+            # This signature is not valid for the transaction.
+            consent = sender.sign(f"pyralog text v1\0simulate {transaction_id(body)}".encode())
+        return self.simulate_transaction(body, consent)
+
+    def _search_compute(self, simulate: Callable[[int], t.SimulationResult]) -> t.SimulationResult:
         """Simulates with a compute limit that suffices, and whose fee the sender can reserve.
 
         Searching for it, usually in one step, saves a copy of the chain's table of costs.
@@ -187,7 +198,7 @@ class Client(Methods):
         verdict = None
         while high - low > 1:
             try:
-                result = self.simulate_transaction(build(compute))
+                result = simulate(compute)
                 reason, used = result["failure"], result["receipt"]["compute_used"]
             except RpcError as error:
                 result, reason, used = error, error.reason, 0
@@ -228,3 +239,7 @@ def _build_body(
         size = len(codecs.TransactionBody.encode(body)) + _SIGNATURE_BYTES
         body["fee_max"] = _BASE_FEE_MARGIN * status["base_fee"] * (size + compute) + options.tip
     return body
+
+
+def _public_key(key: t.PublicKey | SigningKey) -> t.PublicKey:
+    return key.public_key if isinstance(key, SigningKey) else key

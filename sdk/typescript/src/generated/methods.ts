@@ -18,8 +18,8 @@ export abstract class Methods {
     }
 
     /** Simulates a transaction on the last block, with the code that executes blocks. */
-    simulateTransaction(body: t.TransactionBody): Promise<t.SimulationResult> {
-        return this.call("pyralog_simulateTransaction", [[c.canonical(t.TransactionBody), body]], t.SimulationResult);
+    simulateTransaction(body: t.TransactionBody, signature?: t.Signature): Promise<t.SimulationResult> {
+        return this.call("pyralog_simulateTransaction", [[c.canonical(t.TransactionBody), body], [t.Signature, signature]], t.SimulationResult);
     }
 
     /** Returns the status of a transaction. */

@@ -69,7 +69,12 @@ impl Model {
         let fraction =
             (9 * sum * sum / WHOLE).clamp(self.parameter("double_sign_slash_min"), WHOLE);
         for offender in self.offenders.clone() {
+            let own_shares = self.shares(
+                self.validators[&offender.validator].operator,
+                offender.validator,
+            );
             let validator = self.validator_mut(offender.validator);
+            let own_stake = validator.worth(own_shares);
             let (stake, before) = (validator.stake, validator.slashed_fraction);
             if before >= fraction {
                 continue;
@@ -79,7 +84,10 @@ impl Model {
             let lost = stake - validator.stake;
             let mut reward = 0;
             if offender.validator == accused {
-                reward = lost * self.parameter("reporter_reward") / WHOLE;
+                let own_loss = own_stake - validator.worth(own_shares);
+                reward = own_loss.min(self.parameter("self_stake_min"))
+                    * self.parameter("reporter_reward")
+                    / WHOLE;
             } else {
                 self.reached.insert("correlated slash");
             }

@@ -144,7 +144,7 @@ impl Model {
         all.position(|one| one.delegator == delegator && one.validator == validator)
     }
 
-    fn shares(&self, delegator: Address, validator: Address) -> u128 {
+    pub(super) fn shares(&self, delegator: Address, validator: Address) -> u128 {
         let position = self.position(delegator, validator);
         position.map_or(0, |index| self.delegations[index].shares)
     }

@@ -21,9 +21,9 @@ class Methods(ABC):
         """Submits several transactions; each has its own outcome."""
         return self.call("pyralog_submitTransactions", [(c.sequence(c.canonical(codecs.Transaction)), transactions)], c.sequence(codecs.SubmitOutcome))
 
-    def simulate_transaction(self, body: t.TransactionBody) -> t.SimulationResult:
+    def simulate_transaction(self, body: t.TransactionBody, signature: t.Signature | None = None) -> t.SimulationResult:
         """Simulates a transaction on the last block, with the code that executes blocks."""
-        return self.call("pyralog_simulateTransaction", [(c.canonical(codecs.TransactionBody), body)], codecs.SimulationResult)
+        return self.call("pyralog_simulateTransaction", [(c.canonical(codecs.TransactionBody), body), (codecs.Signature, signature)], codecs.SimulationResult)
 
     def transaction_status(self, transaction: t.TransactionId) -> t.TransactionStatus:
         """Returns the status of a transaction."""

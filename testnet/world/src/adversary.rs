@@ -1,0 +1,187 @@
+//! Faulty validator that replays and recombines valid messages.
+//!
+//! It runs an honest node, and tampers with what that node sends: it withholds and delays messages, repeats those of
+//! all nodes, and signs statements that mix the heights, rounds, kinds and blocks that it has seen. It knows no
+//! particular attack. The seed chooses how often it does each of these.
+
+use std::collections::VecDeque;
+
+use pyralog_consensus::{Message, Proposal, ViewChange};
+use pyralog_driver::{BlockMessage, NetworkMessage};
+use pyralog_genesis::{ConsensusKind, Genesis};
+use pyralog_primitives::vote::{SignedProposal, Vote, VoteKind};
+use pyralog_primitives::{BlockId, GenesisHash, Height, Round, SecretKey, Signature};
+
+use crate::fault::Micros;
+use crate::genesis::key;
+use crate::rng::TestRng;
+
+/// Number of the faulty validator.
+pub(crate) const ADVERSARY: u8 = 0;
+/// Number of messages that it remembers: those of a few heights.
+const MESSAGE_COUNT_MAX: usize = 64;
+/// Maximum delay of a message: more than a round.
+const DELAY_MAX: Micros = 1_000_000;
+
+/// The faulty validator. See the [module](self).
+#[derive(Debug)]
+pub(crate) struct Adversary {
+    key: SecretKey,
+    genesis: GenesisHash,
+    /// Set if the consensus has rounds, and tolerates false statements. Otherwise it only replays.
+    can_forge: bool,
+    chance: TestRng,
+    loss_percent: u64,
+    delay_percent: u64,
+    replace_percent: u64,
+    messages: VecDeque<NetworkMessage>,
+    /// Blocks of the other nodes and of its own, oldest first.
+    blocks: [Vec<BlockId>; 2],
+}
+
+impl Adversary {
+    pub(crate) fn new(genesis: &Genesis, seed: u64) -> Self {
+        let mut chance = TestRng::new(!seed);
+        Self {
+            key: key(ADVERSARY),
+            genesis: genesis.hash(),
+            can_forge: matches!(
+                genesis.consensus().kind(),
+                ConsensusKind::Tendermint | ConsensusKind::Pbft
+            ),
+            loss_percent: chance.between(0, 30),
+            delay_percent: chance.between(0, 50),
+            replace_percent: chance.between(20, 80),
+            chance,
+            messages: VecDeque::new(),
+            blocks: Default::default(),
+        }
+    }
+
+    /// Remembers a message that any node has sent.
+    pub(crate) fn observe(&mut self, message: &NetworkMessage, is_own: bool) {
+        if let Some((_, block)) = subject_of(message)
+            && !self.blocks.iter().any(|blocks| blocks.contains(&block))
+        {
+            self.blocks[usize::from(is_own)].push(block);
+        }
+        self.messages.truncate(MESSAGE_COUNT_MAX - 1);
+        self.messages.push_front(message.clone());
+    }
+
+    /// Returns the messages that one peer gets instead of this one, each with its added delay.
+    pub(crate) fn tamper(&mut self, message: &NetworkMessage) -> Vec<(Micros, NetworkMessage)> {
+        let mut sent = Vec::new();
+        if self.chance.bool_with_percent(20) {
+            sent.push(self.messages[self.chance.index(self.messages.len())].clone());
+        }
+        let mut message = message.clone();
+        if let Some((height, block)) = subject_of(&message).filter(|_| self.can_forge) {
+            sent.push(self.invent(height, block).into());
+            if let NetworkMessage::Consensus(message) = &mut message
+                && self.chance.bool_with_percent(self.replace_percent)
+            {
+                self.replace_block(message);
+            }
+        }
+        if !self.chance.bool_with_percent(self.loss_percent) {
+            sent.push(message);
+        }
+        sent.into_iter()
+            .map(|message| (self.draw_delay(), message))
+            .collect()
+    }
+
+    fn draw_delay(&mut self) -> Micros {
+        if self.chance.bool_with_percent(self.delay_percent) {
+            self.chance.between(0, DELAY_MAX)
+        } else {
+            0
+        }
+    }
+
+    /// Signs a statement of any kind about a block, for an early round of this height or the next.
+    fn invent(&mut self, height: Height, block: BlockId) -> Message {
+        let height = Height::new(height.get() + self.chance.between(0, 2));
+        let round = Round::new([0, 0, 1, 2][self.chance.index(4)]);
+        let (validator, signature) = (
+            self.key.public_key().address(),
+            Signature::new([0; Signature::BYTES]),
+        );
+        let vote = |kind| {
+            Message::Vote(Vote {
+                kind,
+                height,
+                round,
+                value: Some(block),
+                validator,
+                signature,
+            })
+        };
+        let mut message = match self.chance.index(4) {
+            0 => vote(VoteKind::Prevote),
+            1 => vote(VoteKind::Precommit),
+            2 => Message::Proposal(Proposal {
+                signed_proposal: SignedProposal {
+                    height,
+                    round,
+                    value: block,
+                    valid_round: None,
+                    validator,
+                    signature,
+                },
+                justification: None,
+            }),
+            _ => Message::ViewChange {
+                view_change: ViewChange {
+                    height,
+                    round,
+                    prepared: None,
+                    validator,
+                    signature,
+                },
+                quorum_certificate: None,
+            },
+        };
+        self.sign(&mut message);
+        message
+    }
+
+    /// Replaces the block of a proposal or a vote with one of the latest ones.
+    fn replace_block(&mut self, message: &mut Message) {
+        let blocks = &self.blocks[self.chance.index(2)];
+        let Some(&block) = blocks.iter().nth_back(self.chance.index(2)) else {
+            return;
+        };
+        match message {
+            Message::Proposal(proposal) => proposal.signed_proposal.value = block,
+            Message::Vote(vote) => vote.value = Some(block),
+            _ => return,
+        }
+        self.sign(message);
+    }
+
+    fn sign(&self, message: &mut Message) {
+        let (_, statement) = message.statement().expect("it is no certificate");
+        let signature = self.key.sign(&statement.sign_bytes(self.genesis));
+        match message {
+            Message::Proposal(proposal) => proposal.signed_proposal.signature = signature,
+            Message::Vote(vote) => vote.signature = signature,
+            Message::ViewChange { view_change, .. } => view_change.signature = signature,
+            Message::LeaderVote(_) | Message::Polka(_) | Message::RoundCertificate(_) => {}
+        }
+    }
+}
+
+/// Returns the height and the block that a message is about.
+fn subject_of(message: &NetworkMessage) -> Option<(Height, BlockId)> {
+    let header = match message {
+        NetworkMessage::Consensus(message) => {
+            return Some((message.height(), message.statement()?.1.block()?));
+        }
+        NetworkMessage::Block(BlockMessage::Compact(compact)) => &compact.header,
+        NetworkMessage::Block(BlockMessage::ShortCompact(compact)) => &compact.header,
+        NetworkMessage::Block(_) | NetworkMessage::Sync(_) => return None,
+    };
+    Some((header.height, header.id()))
+}

@@ -76,10 +76,15 @@ pub enum BuildError<E: std::error::Error> {
 #[derive(Debug, thiserror::Error)]
 pub enum FinalizeError<E: std::error::Error> {
     /// The block is invalid on this node.
-    #[error("the network has decided block {height}, but it is invalid on this node: {error}")]
+    #[error(
+        "the network has decided a block at height {height}, but it is invalid on this node: {error} \
+         (its header has height {header_height})"
+    )]
     Diverged {
-        /// Height of the block.
+        /// Height of the decision.
         height: Height,
+        /// Height that the block claims.
+        header_height: Height,
         /// The rule that it breaks.
         error: CheckError<E>,
     },
@@ -285,10 +290,13 @@ impl<R: StateReader> Executor<R> {
         body: &FullBlock,
         certificate: Certificate,
     ) -> Result<FinalizedBlock, FinalizeError<R::Error>> {
-        let height = body.block.header.height;
-        self.execute(body)
-            .map_err(|error| FinalizeError::Diverged { height, error })?;
         let id = certificate.block_id();
+        self.execute(body)
+            .map_err(|error| FinalizeError::Diverged {
+                height: certificate.height(),
+                header_height: body.block.header.height,
+                error,
+            })?;
         let batch = self.ledger.finalize_block(&id, certificate.clone());
         let batch = batch.map_err(FinalizeError::Ledger)?;
         self.last_block = Some(LastBlock {

@@ -100,6 +100,23 @@ fn block_that_was_proposed_a_height_too_early_is_valid_at_its_own() {
 }
 
 #[test]
+fn decided_stale_block_is_reported_with_the_height_of_the_decision() {
+    let mut validator = Validator::new();
+    let block = validator.build(10);
+    validator.decide(&block);
+    let certificate = validator.subject.builder.certificate(height(2), block.id());
+    let mut executor = validator.subject.node.store.executor();
+    let error = executor
+        .finalize(&FullBlock::verified(block), certificate)
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("at height 2") && error.contains("header has height 1"),
+        "{error}"
+    );
+}
+
+#[test]
 fn executor_refuses_the_last_final_block() {
     let mut validator = Validator::new();
     let block = validator.build(10);

@@ -58,13 +58,29 @@ fn seeds() -> Range<u64> {
     }
 }
 
+/// Runs the even and the odd seeds in parallel, because the long tier takes minutes.
 fn sweep<E: Engine>(
+    vary: impl Fn(&mut Options) + Sync,
+    kind: ConsensusKind,
+    engine: impl Fn(Option<Address>) -> E + Sync,
+) -> Outcome {
+    let half = |first| run_seeds(seeds().skip(first).step_by(2), &vary, kind, &engine);
+    std::thread::scope(|scope| {
+        let other = scope.spawn(|| half(1));
+        let mut total = half(0);
+        total += other.join().unwrap();
+        total
+    })
+}
+
+fn run_seeds<E: Engine>(
+    seeds: impl Iterator<Item = u64>,
     vary: impl Fn(&mut Options),
     kind: ConsensusKind,
     engine: impl Fn(Option<Address>) -> E,
 ) -> Outcome {
     let mut total = Outcome::default();
-    for seed in seeds() {
+    for seed in seeds {
         let mut options = options(seed);
         vary(&mut options);
         let outcome = run(&options, kind, &engine);

@@ -9,7 +9,7 @@ use crate::{Coverage, Landmark, Options, Protocol, Seed, Simulation};
 
 /// Runs networks of seven validators, two of which are Byzantine or stop permanently, with a
 /// new validator set at every height.
-fn check_changing_sets<P: Protocol>(protocol: &P) {
+fn check_changing_sets<P: Protocol + Sync>(protocol: &P) {
     let height_count = BlockCount::new(if scale() == 0 { 100 } else { 1000 });
     let run_count: usize = scaled(1, 3);
     let mut coverage = Coverage::default();
@@ -24,15 +24,25 @@ fn check_changing_sets<P: Protocol>(protocol: &P) {
         faulty.extend(plan.stopped());
         plan.epoch_length == Some(BlockCount::new(1)) && faulty.len() == 2
     });
-    for options in fitting.take(run_count) {
-        match Simulation::new(protocol, options).run() {
-            Ok(outcome) => {
-                assert!(outcome.height.get() >= height_count.get());
-                coverage.add(&outcome.coverage);
-            }
-            Err(violation) => panic!("{violation}"),
+    // A run takes a minute in the long tier.
+    std::thread::scope(|scope| {
+        let spawn = |options| {
+            scope.spawn(|| {
+                Simulation::new(protocol, options)
+                    .run()
+                    .map_err(|violation| violation.to_string())
+            })
+        };
+        let runs: Vec<_> = fitting.take(run_count).map(spawn).collect();
+        for run in runs {
+            let outcome = run
+                .join()
+                .unwrap()
+                .unwrap_or_else(|violation| panic!("{violation}"));
+            assert!(outcome.height.get() >= height_count.get());
+            coverage.add(&outcome.coverage);
         }
-    }
+    });
     let heights = run_count as u64 * height_count.get();
     // Some random sets are equal to the previous one.
     let changes = coverage.landmark_count(Landmark::ChangedSet);

@@ -91,6 +91,11 @@ sqllogictest: ## run the SQL tests of SQLite and DataFusion (downloads them from
 	scripts/sqllogictest.sh "$$PYRALOG_CACHE/sqllogictest" sqlite
 	scripts/crate.sh test sql writes --run-ignored all --no-capture suite_passes
 
+.PHONY: record-chains
+record-chains: ## record the chains that the tests replay again
+	PYRALOG_RECORD_CHAINS="$$PWD/chain/testdata/chains" scripts/nextest.sh --workspace --tests -- \
+	  $(basename $(notdir $(wildcard chain/testdata/chains/*.chain)))
+
 .PHONY: oracle
 oracle: ## record the results of PostgreSQL 15 for the SQL tests again
 	$(call say,Recording (about five minutes))

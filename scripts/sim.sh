@@ -25,6 +25,10 @@ for engine in raft pow pos pow-pos pos-pow-fallback; do
     printf '\n== %s: complete nodes, with ledgers and disks\n' "$engine"
     "$testnet" sim --engine "$engine" --full-nodes --seeds "$(((some + 9) / 10))"
 done
+for engine in pbft tendermint raft pow pos pow-pos pos-pow-fallback; do
+    printf '\n== %s: complete nodes, one of which replays and recombines messages\n' "$engine"
+    "$testnet" sim --engine "$engine" --full-nodes --byzantine 1 --seeds "$(((some + 1) / 2))"
+done
 printf '\n== A single validator\n'
 "$testnet" sim --engine solo --validators 1 --seeds "$some"
 printf '\n== Time to finality, without faults and with crashed validators\n'

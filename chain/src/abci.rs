@@ -182,6 +182,7 @@ impl<R: StateReader> Ledger<R> {
             parent_certificate: certificate,
             evidence: Vec::new(),
             seal: Seal::Empty,
+            attestations: None,
         }
     }
 

@@ -1,7 +1,6 @@
 //! Executes actions against the state.
 
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
-use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::merkle::{Extension, Peaks};
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::{
@@ -21,6 +20,7 @@ use crate::membership::MembershipExecutor;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
 use crate::shielded;
+use crate::versions::REFUSE_ZERO_ADDRESS;
 
 /// Executes the actions of one transaction. The sender's account is held outside the
 /// state until the transaction ends.
@@ -39,7 +39,18 @@ pub(crate) struct ActionExecutor<'a, R> {
 }
 
 impl<R: StateReader> ActionExecutor<'_, R> {
+    /// Applies an action, and settles the deposits for its writes.
     pub(crate) fn run(&mut self, action: &Action) -> Result<Event, ActionFailure<R::Error>> {
+        let mark = self.state.mark();
+        let event = self.apply(action)?;
+        // A shielded action must not fail, so it has a fixed deposit.
+        if !matches!(action, Action::Shielded(_)) {
+            self.settle_deposits(mark)?;
+        }
+        Ok(event)
+    }
+
+    fn apply(&mut self, action: &Action) -> Result<Event, ActionFailure<R::Error>> {
         match action {
             Action::Transfer { to, amount } => self.transfer(*to, *amount),
             Action::Put {
@@ -82,8 +93,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
 
     /// Accepts a transaction for the ABCI application, which executes it once the block is final.
     fn accept_abci_transaction(&self) -> Result<Event, ActionFailure<R::Error>> {
-        // The first block writes the app hash at its end.
-        if self.height > Height::FIRST && self.state.get(&StateKey::AppHash)?.is_none() {
+        if !self.rules.config.has_application {
             return Err(ActionError::UnsupportedAction.into());
         }
         Ok(events::abci(self.sender))
@@ -101,9 +111,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 // The notes pay it, through the account of the sender.
                 self.credit(self.sender, action.deposit)?;
             }
-            self.with_membership(|executor, sender| {
-                executor.charge_deposit(sender, action.deposit)
-            })?;
+            self.move_deposit(action.deposit, Amount::ZERO)?;
         }
         let index = shielded::apply(self.state, self.height, action, self.fee_max)?;
         Ok(events::shielded(self.sender, action.kind, index))
@@ -121,7 +129,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             return Err(ActionError::AlreadyVerified.into());
         }
         registered.verify(proof)?;
-        self.put_with_deposit(key, &{ self.height })?;
+        self.state.put(key, &self.height);
         Ok(events::verify_proof(statement, digest))
     }
 
@@ -132,7 +140,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         Ok(())
     }
 
-    /// Pays out tokens that the chain has held. Charges no state deposit.
+    /// Pays out tokens that the chain has held.
     pub(crate) fn credit(
         &mut self,
         to: Address,
@@ -144,30 +152,6 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             let mut receiver = self.state.account(to)?;
             receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
             self.state.put_account(to, &receiver);
-        }
-        Ok(())
-    }
-
-    /// Writes a value, and charges the state deposit if its key is new.
-    pub(crate) fn put_with_deposit(
-        &mut self,
-        key: StateKey,
-        value: &impl Canonical,
-    ) -> Result<(), ActionFailure<R::Error>> {
-        self.charge_if_new(&key)?;
-        self.state.put(key, value);
-        Ok(())
-    }
-
-    /// Removes a key that exists, and refunds its state deposit to the sender.
-    pub(crate) fn remove_with_refund(
-        &mut self,
-        key: StateKey,
-    ) -> Result<(), ActionFailure<R::Error>> {
-        self.state.set(key, None);
-        let deposit = self.rules.config.state_deposit();
-        if deposit > Amount::ZERO {
-            self.with_membership(|executor, sender| Ok(executor.refund_deposit(sender, deposit)?))?;
         }
         Ok(())
     }
@@ -188,16 +172,10 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         Ok(result)
     }
 
-    /// Charges the state deposit for a key that is about to be written, if the key is new.
-    pub(crate) fn charge_if_new(&mut self, key: &StateKey) -> Result<(), ActionFailure<R::Error>> {
-        let deposit = self.rules.config.state_deposit();
-        if deposit > Amount::ZERO && self.state.get(key)?.is_none() {
-            self.with_membership(|executor, sender| executor.charge_deposit(sender, deposit))?;
-        }
-        Ok(())
-    }
-
     fn transfer(&mut self, to: Address, amount: Amount) -> Result<Event, ActionFailure<R::Error>> {
+        if to == Address::new([0; Address::BYTES]) && self.rules.is_active(REFUSE_ZERO_ADDRESS) {
+            return Err(ActionError::ZeroAddress.into());
+        }
         let left = self.account.balance.checked_sub(amount);
         let left = left.ok_or(ActionError::BalanceTooLow)?;
         // A transfer to oneself requires the balance but changes nothing.
@@ -205,9 +183,6 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             let mut receiver = self.state.account(to)?;
             receiver.balance = expect_within_supply(receiver.balance.checked_add(amount));
             self.account.balance = left;
-            if amount > Amount::ZERO {
-                self.charge_if_new(&StateKey::Account { address: to })?;
-            }
             self.state.put_account(to, &receiver);
         }
         Ok(events::transfer(self.sender, to, amount))
@@ -224,12 +199,10 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         };
         if self.check_namespace_owner(&namespace_key)?.is_none() {
             let owner = self.sender;
-            self.charge_if_new(&namespace_key)?;
             self.state.put(namespace_key, &NamespaceState { owner });
         }
         let value = StateValue::new(value.to_vec()).expect("a value of an action fits the state");
         let entry = entry_key(namespace, key);
-        self.charge_if_new(&entry)?;
         self.state.set(entry, Some(value));
         Ok(events::put(namespace, key))
     }
@@ -244,7 +217,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         {
             return Err(ActionError::UnknownKey.into());
         }
-        self.remove_with_refund(entry)?;
+        self.state.set(entry, None);
         Ok(events::delete(namespace, key))
     }
 
@@ -268,7 +241,6 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         if self.state.get(&key)?.is_some() {
             return Err(ActionError::JournalExists.into());
         }
-        self.charge_if_new(&key)?;
         let state = JournalState {
             owner: self.sender,
             writers,
@@ -341,7 +313,6 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         if self.state.get(&key)?.is_some() {
             return Err(ActionError::AlreadyNotarized.into());
         }
-        self.charge_if_new(&key)?;
         let state = NotarizationState {
             by: self.sender,
             height: self.height,

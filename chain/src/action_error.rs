@@ -106,7 +106,7 @@ action_errors! {
     35 EvidenceWithoutConflict "evidence_without_conflict"
         "the two messages of the evidence do not conflict, or are out of order",
     36 ExpiredEvidence "expired_evidence"
-        "the evidence is older than evidence_age_blocks_max, or not from a past height",
+        "the evidence has expired by both blocks and time, or is not from a past height",
     37 DuplicateEvidence "duplicate_evidence"
         "the offence is already recorded",
     38 AccusedNotValidator "accused_not_validator"
@@ -222,7 +222,7 @@ action_errors! {
     93 UnsupportedConsensus "unsupported_consensus"
         "unsupported consensus change: solo and pow are never allowed, raft only from raft, and proof of stake not from zoned",
     94 ConsensusChangeScheduled "consensus_change_scheduled"
-        "another change of the consensus is scheduled; wait for its height",
+        "another change of the consensus is scheduled; cancel it, or wait for its height",
     95 ConsensusChangeTooSoon "consensus_change_too_soon"
         "the consensus can change only more than 128 blocks after the proposal is executed",
     96 UnknownDatabase "unknown_database"
@@ -245,6 +245,16 @@ action_errors! {
         "a row violates a foreign key",
     105 SqlLimitExceeded "sql_limit_exceeded"
         "a key, a row, the schema or the number of changes exceeds a limit of shared databases",
+    106 TooFewAttackers "too_few_attackers"
+        "the signers of the forged header had at most a third of the power at that height, which deceives no light client",
+    107 UpgradeTooSoon "upgrade_too_soon"
+        "on a chain that forks, an upgrade must be more than 128 blocks after the proposal is executed",
+    108 InvalidRulesVersion "invalid_rules_version"
+        "an upgrade must keep the version of the rules, or raise it by one",
+    109 ConsensusChangeTooLate "consensus_change_too_late"
+        "the consensus can change at most 100,000,000 blocks ahead; check the height",
+    110 NoConsensusChange "no_consensus_change" "no change of the consensus is scheduled",
+    111 ZeroAddress "zero_address" "nobody has the key of the zero address; check the recipient",
 }
 
 impl ActionError {

@@ -151,7 +151,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 ("settle_auction", winner.bidder, Some(winner.amount))
             }
         };
-        self.put_with_deposit(key, &state)?;
+        self.state.put(key, &state);
         Ok(events::auction(event, name, from, amount))
     }
 
@@ -195,7 +195,8 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             [auction.reserve, auction.collateral],
             proof,
         )?;
-        self.put_with_deposit(key, &commitment)
+        self.state.put(key, &commitment);
+        Ok(())
     }
 
     fn reveal(
@@ -237,7 +238,8 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         let key = self.bid_key(name);
         let commitment = self.state.read(&key)?.ok_or(ActionError::NoBid)?;
         self.verify_bid(name, auction, commitment, bounds, proof)?;
-        self.remove_with_refund(key)
+        self.state.set(key, None);
+        Ok(())
     }
 
     fn verify_bid(

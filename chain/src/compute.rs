@@ -32,6 +32,8 @@ const STORED_BYTE_COST: u64 = 20;
 /// Cost of a staking or governance action, and of evidence. Such an action verifies up to two
 /// signatures, and changes a record for each delegation of the sender or for each open proposal.
 const MEMBERSHIP_COST: u64 = 400_000;
+/// Cost of checking the key and the signature of a validator in a forged certificate, and of slashing it.
+const ATTACKER_COST: u64 = 150_000;
 /// Cost of a proof in a batch, of two leaves of the note tree, and of the new state. Too low: blocks
 /// of shielded actions that a validator has not seen take longer than the compute limit allows.
 const SHIELDED_COST: u64 = 1_200_000;
@@ -91,10 +93,12 @@ pub fn action_compute(action: &Action) -> Compute {
         {
             MEMBERSHIP_COST + VERIFYING_KEY_COST
         }
-        Action::Staking(_)
-        | Action::Governance(_)
-        | Action::ReportEvidence { .. }
-        | Action::ReportLightClientAttack { .. } => MEMBERSHIP_COST,
+        Action::Staking(_) | Action::Governance(_) | Action::ReportEvidence { .. } => {
+            MEMBERSHIP_COST
+        }
+        Action::ReportLightClientAttack { evidence } => {
+            MEMBERSHIP_COST + ATTACKER_COST * evidence.validators.len() as u64
+        }
         Action::Abci { transaction } => WRITE_COST + stored(transaction.len()),
         Action::Sql { command, .. } => WRITE_COST + stored(command.len()),
     })

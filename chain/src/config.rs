@@ -5,13 +5,14 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_genesis::{Genesis, Membership, MembershipParameters, Parameters};
-use pyralog_primitives::Amount;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_primitives::validators::ValidatorSet;
+use pyralog_primitives::{Amount, Height};
 use serde::Serialize;
 
 use crate::consensus_schedule::ConsensusSchedule;
+use crate::deposit::state_deposit;
 
 /// Parameters and upgrades that apply to the next block.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
@@ -24,6 +25,10 @@ pub struct ChainConfig {
     pub scheduled_upgrade: Option<Upgrade>,
     /// Latest upgrade whose height is reached.
     pub active_upgrade: Option<Upgrade>,
+    /// Number of upgrades whose height is reached.
+    pub upgrade_count: u32,
+    /// Set if an ABCI application runs beside the ledger.
+    pub has_application: bool,
     /// The consensus and its changes.
     pub consensus: ConsensusSchedule,
 }
@@ -40,6 +45,8 @@ impl ChainConfig {
             membership: genesis.membership().cloned(),
             scheduled_upgrade: None,
             active_upgrade: None,
+            upgrade_count: 0,
+            has_application: genesis.application().is_some(),
             consensus: ConsensusSchedule::new(*genesis.consensus()),
         }
     }
@@ -50,15 +57,19 @@ impl ChainConfig {
             .filter(|upgrade| running < upgrade.release)
     }
 
-    pub(crate) fn state_deposit(&self) -> Amount {
-        let membership = self.membership.as_ref();
-        membership.map_or(Amount::ZERO, Membership::state_deposit)
+    /// Returns the last height before a scheduled upgrade or change of the consensus.
+    pub fn era_end(&self) -> Option<Height> {
+        let starts = [
+            self.scheduled_upgrade.map(|upgrade| upgrade.height),
+            self.consensus.scheduled.map(|change| change.height),
+        ];
+        starts.into_iter().flatten().min()?.previous()
     }
 
-    /// Returns the deposit of a shielded action: that of five new keys, for two nullifiers, the action
+    /// Returns the deposit of a shielded action: that of 1,000 bytes in five new keys, for two nullifiers, the action
     /// and two accounts. It never changes, so neither does the validity of a pending transaction.
     pub fn shielded_deposit(&self) -> Amount {
-        Amount::new(5 * self.state_deposit().get())
+        state_deposit(&self.parameters, 5, 1_000)
     }
 
     /// Returns the number of transactions that an account may send in a block, if this limit

@@ -9,6 +9,12 @@ use serde::Serialize;
 
 use crate::action_error::ActionError;
 
+/// Distance that the start of an era must exceed, so that its schedule is final before any branch reaches it.
+pub(crate) const NOTICE_BLOCKS_MIN: u64 = 2 * UNFINALIZED_COUNT_MAX as u64;
+
+/// Maximum distance of a change. Too low: a busy chain passes it during the vote. Too high: a typing error goes unnoticed.
+const NOTICE_BLOCKS_MAX: u64 = 100_000_000;
+
 /// A consensus with the first height that it decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
 pub struct ConsensusChange {
@@ -85,8 +91,11 @@ impl ConsensusSchedule {
         if self.scheduled.is_some() {
             return Err(ActionError::ConsensusChangeScheduled);
         }
-        // The schedule must be final before any branch reaches its height.
-        if height.get() <= now.get().saturating_add(2 * UNFINALIZED_COUNT_MAX as u64) {
+        let notice = height.get().saturating_sub(now.get());
+        if notice > NOTICE_BLOCKS_MAX {
+            return Err(ActionError::ConsensusChangeTooLate);
+        }
+        if notice <= NOTICE_BLOCKS_MIN {
             return Err(ActionError::ConsensusChangeTooSoon);
         }
         self.scheduled = Some(ConsensusChange { height, consensus });

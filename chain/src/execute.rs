@@ -5,7 +5,7 @@
 //!   invalid transaction changes nothing;
 //! - the actions of a transaction are atomic;
 //! - the token supply is conserved: receivers and the proposer gain what senders lose,
-//!   except for the burned fees, which are counted, and the rewards of miners.
+//!   except for the burned fees and the deposits, which are counted, and the rewards of miners.
 //!
 //! A transaction that would raise the written bytes of the block above
 //! [`BLOCK_WRITE_BYTES_MAX`] is invalid in this block.
@@ -16,6 +16,8 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_genesis::RULES_VERSION_MAX;
+use pyralog_primitives::attestation::QuorumLink;
 use pyralog_primitives::block::{Header, Seal};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
@@ -32,12 +34,12 @@ use pyralog_sql::shared::CatalogCache;
 use crate::action::ActionExecutor;
 use crate::action_error::{ActionError, ActionFailure};
 use crate::compute::{TRANSACTION_COMPUTE, action_compute};
-use crate::evidence::record_offence;
+use crate::evidence::{EvidenceWindow, record_free_offence};
 use crate::fees::{Usage, expect_within_supply, fee, next_base_fee};
 use crate::history;
 use crate::invalid_block::InvalidEvidence;
 use crate::invalid_transaction::{Conditions, InvalidTransaction};
-use crate::membership::MembershipExecutor;
+use crate::membership::{Economy, MembershipExecutor};
 use crate::missed_blocks;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
@@ -114,6 +116,10 @@ impl<'a, R: StateReader> Execution<'a, R> {
         rules: &'a Rules,
         context: BlockContext,
     ) -> Result<Self, StateError<R::Error>> {
+        let version = rules.config.parameters.rules_version;
+        if version > RULES_VERSION_MAX {
+            return Err(StateError::UnknownRules(version));
+        }
         let state = Overlay::new(state);
         let chain = state.require(StateKey::Chain)?;
         Ok(Self {
@@ -343,16 +349,48 @@ impl<'a, R: StateReader> Execution<'a, R> {
         certificate: Option<&Certificate>,
     ) -> Result<(), StateError<R::Error>> {
         history::record_parent(&mut self.state, self.rules, header, certificate)?;
-        let Some(certificate) = certificate else {
+        let BlockContext {
+            height,
+            time,
+            proposer,
+        } = self.context;
+        EvidenceWindow::advance(&mut self.state, self.rules, height, time)?;
+        let voters = &self.rules.validators.last;
+        match certificate {
+            Some(Certificate::Quorum { signers, .. }) => {
+                missed_blocks::record_missed_blocks(&mut self.state, signers, voters)?;
+                self.membership().map_or(Ok(()), |mut membership| {
+                    membership.track_votes(signers, proposer)
+                })
+            }
+            Some(Certificate::Attested { quorum, .. })
+                if !voters.is_quorum(quorum.signers.power(voters)) =>
+            {
+                self.membership().map_or(Ok(()), |mut membership| {
+                    membership.jail_after_recovery(&quorum.signers)
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Records the validators that are missing from the attestations of the block.
+    pub(crate) fn record_attestations(
+        &mut self,
+        attestations: Option<&QuorumLink>,
+    ) -> Result<(), StateError<R::Error>> {
+        let Some(QuorumLink { signers, .. }) = attestations else {
             return Ok(());
         };
-        let voters = &self.rules.validators.last;
-        missed_blocks::record_missed_blocks(&mut self.state, certificate, voters)?;
-        let proposer = Some(self.context.proposer).filter(|_| !self.is_mined);
-        match self.membership() {
-            Some(mut membership) => membership.begin_block(proposer, certificate),
-            None => Ok(()),
-        }
+        missed_blocks::record_missed_blocks(
+            &mut self.state,
+            signers,
+            &self.rules.validators.current,
+        )?;
+        let is_mined = self.is_mined;
+        self.membership().map_or(Ok(()), |mut membership| {
+            membership.track_attestations(signers, is_mined)
+        })
     }
 
     /// Verifies evidence, and then does the same as [`Self::record_offence`].
@@ -374,7 +412,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
         let BlockContext {
             height, proposer, ..
         } = self.context;
-        let recorded = record_offence(&mut self.state, self.rules, height, offence, verify)?;
+        let recorded = record_free_offence(&mut self.state, self.rules, height, offence, verify)?;
         let is_mined = self.is_mined;
         if let Ok(power_share) = recorded
             && let Some(mut membership) = self.membership()
@@ -384,7 +422,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
             } else {
                 membership.validator(proposer)?.operator
             };
-            membership.punish_double_sign(offence, power_share, reporter)?;
+            membership.punish_double_signs(&[(offence, power_share)], reporter)?;
         }
         Ok(recorded.map(drop))
     }
@@ -415,11 +453,16 @@ impl<'a, R: StateReader> Execution<'a, R> {
             } else {
                 membership.pay_proposer(proposer, tips)?;
             }
-            membership.end_block(burned, is_mined)?;
+            membership.end_block(burned, (!is_mined).then_some(proposer))?;
         } else if income > Amount::ZERO {
             let mut account = self.state.account(proposer)?;
             account.balance = expect_within_supply(account.balance.checked_add(income));
             self.state.put_account(proposer, &account);
+            if reward > Amount::ZERO {
+                let mut economy: Economy = self.state.require(StateKey::Economy)?;
+                economy.issued = expect_within_supply(economy.issued.checked_add(reward));
+                self.state.put(StateKey::Economy, &economy);
+            }
         }
         let config = &self.rules.config;
         self.chain.base_fee = match config.free_transactions_per_block() {

@@ -47,6 +47,16 @@ pub fn signed_size(body: &TransactionBody) -> ByteCount {
     ByteCount::new(bytes as u64)
 }
 
+/// Maximum tip that a client offers unasked: 0.01 tokens. Too low: clients lose a busy block to each other. Too high:
+/// the node of a validator robs its clients by its suggestions.
+const DEFAULT_TIP_MAX: Amount = Amount::new(Amount::UNITS_PER_TOKEN / 100);
+
+/// Returns the default tip of an unsigned transaction, for the price per byte and per unit of compute that a node suggests.
+pub fn default_tip(body: &TransactionBody, price: Amount) -> Amount {
+    fee(price, signed_size(body), body.compute_max, Amount::ZERO)
+        .map_or(DEFAULT_TIP_MAX, |tip| tip.min(DEFAULT_TIP_MAX))
+}
+
 /// Returns the default for `fee_max` of an unsigned transaction, or `None` on overflow.
 pub fn fee_limit(body: &TransactionBody, base: Amount) -> Option<Amount> {
     let base = Amount::new(base.get().saturating_mul(BASE_FEE_MARGIN));

@@ -13,16 +13,17 @@
 //!   again;
 //! - a child of the last final block is never refused for lack of memory: the chain rules
 //!   bound the memory of a block, and the limit is at least [`memory_min`]. Nor is a
-//!   block with a seal, which becomes final only through its descendants; its branch may exceed
-//!   the limit. Other blocks further above are refused if their branch exceeds it;
+//!   block with a seal, which becomes final only through its descendants; the minimum covers
+//!   a whole branch of them. Other blocks further above are refused if their branch exceeds it;
 //! - the changes of a final block stay in memory until the store reports them as durable,
 //!   so a read always finds them in one of the two.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pyralog_genesis::Parameters;
+use pyralog_genesis::{ConsensusKind, Parameters};
 use pyralog_primitives::block::{Block, Seal};
+use pyralog_primitives::certificate::UNFINALIZED_COUNT_MAX;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height};
@@ -45,12 +46,17 @@ pub const NOT_DURABLE_COUNT_MAX: usize = 4;
 
 /// Returns the minimum memory limit, in whole MiB, with which a node can follow any chain
 /// with these parameters. It covers the final blocks that are not durable yet and the
-/// next block, however much they write.
-pub fn memory_min(parameters: &Parameters) -> ByteCount {
+/// next block, however much they write; on a chain that forks, a whole branch.
+pub fn memory_min(parameters: &Parameters, kind: ConsensusKind) -> ByteCount {
     const MIB: u64 = 1024 * 1024;
     let write_bytes = BLOCK_WRITE_BYTES_MAX.get() + BLOCK_END_BYTES as u64;
     let next_block = write_bytes + parameters.block_bytes_max.get() + BLOCK_MEMORY_OVERHEAD as u64;
-    let bytes = NOT_DURABLE_COUNT_MAX as u64 * write_bytes + next_block;
+    let depth = if kind.has_forks() {
+        UNFINALIZED_COUNT_MAX as u64
+    } else {
+        1
+    };
+    let bytes = NOT_DURABLE_COUNT_MAX as u64 * write_bytes + depth * next_block;
     ByteCount::new(bytes.next_multiple_of(MIB))
 }
 

@@ -6,7 +6,7 @@ use pyralog_primitives::certificate::CertificateError;
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::vote::EvidenceError;
 use pyralog_primitives::{
-    Address, BlockId, GenesisHash, Height, ParametersHash, StateRoot, TimestampMs,
+    Address, BlockId, Era, GenesisHash, Height, ParametersHash, StateRoot, TimestampMs,
 };
 
 use crate::fork_tree::ForkTreeFull;
@@ -33,6 +33,23 @@ pub enum InvalidBlock {
         /// Height in the block.
         found: Height,
     },
+    /// A sealed block discards rounds.
+    #[error("the block discards rounds, but its consensus has none")]
+    SealedWithRound,
+    /// The era does not follow from the parent.
+    #[error("wrong era: {found}, expected {expected}")]
+    WrongEra {
+        /// Era after the parent.
+        expected: Era,
+        /// Era in the block.
+        found: Era,
+    },
+    /// The attestations are of another epoch or era, or the consensus has none.
+    #[error("the attestations are not those of the previous epoch of this era")]
+    AttestationsEpoch,
+    /// The attestations lack a quorum of valid signatures.
+    #[error("invalid attestations: {0}")]
+    Attestations(CertificateError),
     /// The timestamp is not later than that of the parent.
     #[error("timestamp too early: {found}, the earliest allowed is {min}")]
     TooEarly {
@@ -58,7 +75,7 @@ pub enum InvalidBlock {
     },
     /// The first block of an era lacks the certificate of its parent.
     #[error(
-        "the validators or the consensus have changed, so the block needs the certificate of its parent"
+        "the validators, the consensus or the rules have changed, so the block needs the certificate of its parent"
     )]
     ParentNotFinal,
     /// The certificate of the parent has attestations of a later epoch, or the consensus has no epochs.
@@ -148,6 +165,9 @@ pub enum InvalidEvidence {
     /// The offence is already proven.
     #[error("the offence is already proven")]
     Repeated,
+    /// Blocks have recorded the maximum number of offences of the accused.
+    #[error("blocks record no further offences of this validator; report it in a transaction")]
+    TooMany,
 }
 
 /// Reason why a block was not accepted.

@@ -109,6 +109,19 @@ impl<R: StateReader> Ledger<R> {
         self.forks.block(id)
     }
 
+    /// Returns the results of a block that is not final, and the rules after it.
+    pub fn effects(
+        &mut self,
+        id: &BlockId,
+    ) -> Result<(&ExecutionOutput, &Rules), CheckError<R::Error>> {
+        self.recompute_outcomes(id)?;
+        let outcome = self
+            .forks
+            .outcome(id)
+            .ok_or(CheckError::UnknownParent { parent: *id })?;
+        Ok((&outcome.effects, &outcome.tip.rules))
+    }
+
     /// Returns the size of the fork tree.
     pub fn counts(&self) -> ForkCounts {
         self.forks.counts()
@@ -236,6 +249,7 @@ impl<R: StateReader> Ledger<R> {
         let certificate = block.parent_certificate.as_ref();
         let mut execution =
             self.start_execution(&header.parent, certificate, context, header.seal)?;
+        execution.record_attestations(block.attestations.as_deref())?;
         for (index, evidence) in block.evidence.iter().enumerate() {
             let recorded = execution.record_evidence(evidence)?;
             recorded.map_err(|reason| InvalidBlock::Evidence { index, reason })?;
@@ -250,14 +264,18 @@ impl<R: StateReader> Ledger<R> {
         certificate: &Certificate,
     ) -> Result<(), FinalizeError<R::Error>> {
         let (certified, height) = (certificate.block_id(), certificate.height());
-        if (certified, height) != (tip.block, tip.height) {
+        let Some(header) = tip
+            .header
+            .as_ref()
+            .filter(|_| (certified, height) == (tip.block, tip.height))
+        else {
             return Err(FinalizeError::CertificateMismatch {
                 block: tip.block,
                 certified,
                 height,
             });
-        }
-        Ok(tip.rules.check_certificate(certificate, tip.time)?)
+        };
+        Ok(tip.rules.check_certificate(certificate, header)?)
     }
 
     /// Starts the execution of a block on the state after its parent, and records the
@@ -393,6 +411,7 @@ impl<R: StateReader> Application for Ledger<R> {
         let tip = self.known_tip(&parent);
         tip.rules.check_header(&block.header, tip)?;
         tip.rules.check_parent_certificate(&block, tip)?;
+        tip.rules.check_attestations(&block)?;
         // Checked before the signatures, because it is cheaper.
         Self::check_bytes(&tip.rules, &facts)?;
         self.check_transactions(&block, &facts, is_checked)?;

@@ -12,22 +12,18 @@
 //! - consecutive missed blocks never exceed the total of missed blocks.
 
 use pyralog_primitives::BlockCount;
-use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::state::{MissedBlocksState, StateKey};
 use pyralog_primitives::validators::ValidatorSet;
 
 use crate::overlay::{Overlay, StateError, StateReader};
 
-/// Records which of `voters` are missing from a certificate. A single-validator
-/// certificate records nothing.
+/// Records which of `voters` are missing from a certificate, or from the attestations of a block.
 pub(crate) fn record_missed_blocks<R: StateReader>(
     state: &mut Overlay<R>,
-    certificate: &Certificate,
+    signers: &Signers,
     voters: &ValidatorSet,
 ) -> Result<(), StateError<R::Error>> {
-    let Some(signers) = certificate.signers() else {
-        return Ok(());
-    };
     for index in voters.indexes() {
         let validator = voters.address(index).expect("the index is from the set");
         let key = StateKey::MissedBlocks { validator };

@@ -1,9 +1,11 @@
 //! State overlay: the uncommitted changes of a block over a read-only state.
 
-use pyralog_primitives::Address;
+use std::collections::BTreeSet;
+
 use pyralog_primitives::codec::{Canonical, encode_exact};
 use pyralog_primitives::state::{AccountState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
+use pyralog_primitives::{Address, RulesVersion};
 
 use crate::write_size::change_bytes;
 
@@ -38,6 +40,11 @@ pub enum StateError<E> {
     /// The state cannot be read.
     #[error("cannot read the state: {0}")]
     Read(E),
+    /// The state names rules that this release does not implement.
+    #[error(
+        "the chain follows version {0} of the rules, which this release lacks; install a newer one"
+    )]
+    UnknownRules(RulesVersion),
     /// A stored value cannot be decoded: the database is corrupt.
     #[error("the database is corrupt: invalid value at {key:?}")]
     Corrupt {
@@ -63,6 +70,14 @@ pub(crate) struct Overlay<R> {
 enum PreviousWrite {
     Nothing,
     Write(Option<StateValue>),
+}
+
+/// Net change of a key since a mark.
+pub(crate) struct KeyChange<'a> {
+    pub(crate) key: &'a StateKey,
+    /// Present value.
+    pub(crate) value: Option<&'a [u8]>,
+    previous: &'a PreviousWrite,
 }
 
 impl<R: StateReader> Overlay<R> {
@@ -151,6 +166,39 @@ impl<R: StateReader> Overlay<R> {
     pub(crate) fn set_savepoint(&mut self) {
         self.undo_log.clear();
         self.savepoint_bytes = self.bytes;
+    }
+
+    /// Returns a position in the writes since the savepoint.
+    pub(crate) const fn mark(&self) -> usize {
+        self.undo_log.len()
+    }
+
+    /// Iterates over the keys that were written since a mark.
+    pub(crate) fn changes_since(&self, mark: usize) -> impl Iterator<Item = KeyChange<'_>> {
+        let mut seen = BTreeSet::new();
+        self.undo_log[mark..]
+            .iter()
+            .filter(move |&(key, _)| seen.insert(key))
+            .map(|(key, previous)| KeyChange {
+                key,
+                value: self.writes.get(key).flatten().map(|value| &**value),
+                previous,
+            })
+    }
+
+    /// Returns the length of the value before a change; `None` if the key is new.
+    pub(crate) fn bytes_before(
+        &self,
+        change: &KeyChange<'_>,
+    ) -> Result<Option<usize>, StateError<R::Error>> {
+        Ok(match change.previous {
+            PreviousWrite::Write(value) => value.as_ref().map(|value| value.len()),
+            PreviousWrite::Nothing => self
+                .base
+                .get(change.key)
+                .map_err(StateError::Read)?
+                .map(|value| value.len()),
+        })
     }
 
     /// Rolls back all writes since the savepoint.

@@ -13,9 +13,9 @@ use crate::execute::{BlockContext, ExecutableTransaction, ExecuteError, Executio
 use crate::invalid_block::{CheckError, InvalidBlock};
 use crate::invalid_transaction::InvalidTransaction;
 use crate::ledger::{Ledger, TransactionMetadata};
-use crate::overlay::StateReader;
+use crate::overlay::{StateError, StateReader};
 use crate::rules::{BlockDraft, BodyRoots, Rules, height_after, time_after};
-use crate::selection::{Selection, TransactionSource, fill_block};
+use crate::selection::{Selection, Selector, TransactionSource, fill_block};
 
 /// Block built by this node. It is already in the fork tree, unless it needs a seal.
 #[derive(Clone, Debug)]
@@ -38,11 +38,8 @@ pub struct Simulation {
 }
 
 impl<R: StateReader> Ledger<R> {
-    /// Returns the candidates that a block on the last final one would include, in order. Changes nothing.
-    pub fn select_transactions(
-        &self,
-        candidates: &mut dyn TransactionSource,
-    ) -> Result<Vec<Transaction>, CheckError<R::Error>> {
+    /// Starts to select transactions for a block on the last final one.
+    pub fn selector(&self) -> Result<Selector<'_, R>, StateError<R::Error>> {
         let tip = self.forks.last_final();
         let context = BlockContext {
             height: height_after(tip.height),
@@ -50,12 +47,15 @@ impl<R: StateReader> Ledger<R> {
             // Only the start and the end of a block use it.
             proposer: Address::new([0; Address::BYTES]),
         };
-        let mut execution = Execution::new(
+        let execution = Execution::new(
             self.forks.state(&tip.block, self.durable()),
             &tip.rules,
             context,
         )?;
-        Ok(fill_block(&mut execution, candidates)?.taken)
+        Ok(Selector {
+            execution,
+            selection: Selection::default(),
+        })
     }
 
     pub(crate) fn build_block(
@@ -71,6 +71,7 @@ impl<R: StateReader> Ledger<R> {
         // discarded.
         let certificate = draft.parent_certificate.as_ref();
         let mut execution = self.start_execution(parent, certificate, context, draft.seal)?;
+        execution.record_attestations(draft.attestations.as_deref())?;
         let mut evidence = Vec::new();
         for candidate in candidates {
             if evidence.len() < BLOCK_EVIDENCE_COUNT_MAX
@@ -83,6 +84,7 @@ impl<R: StateReader> Ledger<R> {
             taken,
             facts,
             left_out,
+            ..
         } = fill_block(&mut execution, transactions)?;
         let effects = execution.finish()?;
         let block = self.assemble(parent, draft, (taken, &facts), evidence);
@@ -110,6 +112,7 @@ impl<R: StateReader> Ledger<R> {
         let parent = self.known_tip(parent);
         parent.rules.check_header(&block.header, parent)?;
         block.check_body_with_ids(facts.iter().map(|facts| facts.signed_id))?;
+        parent.rules.check_attestations(block)?;
         parent.rules.check_parent_certificate(block, parent)
     }
 
@@ -131,6 +134,7 @@ impl<R: StateReader> Ledger<R> {
             transactions: List::new(transactions).expect("no more were taken"),
             evidence: List::new(evidence).expect("no more were taken"),
             parent_certificate: draft.parent_certificate,
+            attestations: draft.attestations,
         }
     }
 

@@ -133,7 +133,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             RollupAction::ForceWithdrawal => self.enqueue_request(name, &mut rollup, None)?,
             RollupAction::SubmitBatch(batch) => self.settle_batch(name, &mut rollup, batch)?,
         };
-        self.put_with_deposit(key, &rollup)?;
+        self.state.put(key, &rollup);
         Ok(event)
     }
 
@@ -194,14 +194,14 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             .ok()
             .filter(|_| index >> system.tree_depth() == 0);
         let account = RollupAccountId::new(account.ok_or(ActionError::RollupFull)?);
-        self.put_with_deposit(id_key, &account)?;
-        self.put_with_deposit(
+        self.state.put(id_key, &account);
+        self.state.put(
             StateKey::RollupAccount {
                 rollup: name.clone(),
                 account,
             },
             &RegisteredAccount { owner, key },
-        )?;
+        );
         Ok(events::rollup_account(
             "rollup_register",
             name,
@@ -235,7 +235,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             increment(&mut rollup.request_count),
             period_end(self.time, rollup.inclusion_delay),
         );
-        self.put_with_deposit(
+        self.state.put(
             StateKey::RollupRequest {
                 rollup: name.clone(),
                 index,
@@ -245,7 +245,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 deposit,
                 deadline,
             },
-        )?;
+        );
         let event = deposit.map_or("rollup_force_withdrawal", |_| "rollup_deposit");
         Ok(events::rollup_account(event, name, owner, account, deposit))
     }
@@ -324,13 +324,13 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 .ok_or(ActionError::InvalidProof)?;
             self.credit(to, amount)?;
         }
-        self.put_with_deposit(
+        self.state.put(
             StateKey::RollupBatch {
                 rollup: name.clone(),
                 index,
             },
             &batch.operations,
-        )?;
+        );
         Ok(events::rollup_batch(name, index, batch.root))
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use pyralog_genesis::Genesis;
+use pyralog_primitives::attestation::QuorumLink;
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::codec::{Canonical, Version};
@@ -10,7 +11,9 @@ use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::WriteSet;
-use pyralog_primitives::{Address, CertificateHash, Era, GenesisHash, Height, TimestampMs};
+use pyralog_primitives::{
+    Address, CertificateHash, Era, GenesisHash, Hash, Height, Round, TimestampMs,
+};
 
 use crate::config::{ChainConfig, ValidatorSets};
 use crate::execute::BlockContext;
@@ -88,6 +91,9 @@ impl Rules {
         check_equal(next_height(parent), header.height, |expected, found| {
             InvalidBlock::WrongHeight { expected, found }
         })?;
+        check_equal(self.era(), header.era, |expected, found| {
+            InvalidBlock::WrongEra { expected, found }
+        })?;
         let (min, found) = (earliest_time(parent), header.time);
         if found <= parent.time {
             return Err(InvalidBlock::TooEarly { min, found });
@@ -101,6 +107,10 @@ impl Rules {
         if !is_allowed {
             let kind = consensus.kind();
             return Err(InvalidBlock::WrongSeal { kind });
+        }
+        // Otherwise a proposer could exempt forged certificates of its height from slashing.
+        if header.seal != Seal::Empty && header.first_round != Round::FIRST {
+            return Err(InvalidBlock::SealedWithRound);
         }
         let proposer = header.proposer;
         if !header.seal.is_work() && self.validators.current.find(&proposer).is_none() {
@@ -137,7 +147,9 @@ impl Rules {
     pub fn era(&self) -> Era {
         let sets = &self.validators;
         let transitions = sets.transition_count + u64::from(sets.last != sets.current);
-        let count = transitions + u64::from(self.config.consensus.change_count);
+        let count = transitions
+            + u64::from(self.config.consensus.change_count)
+            + u64::from(self.config.upgrade_count);
         Era::new(count.try_into().unwrap_or(u32::MAX))
     }
 
@@ -145,10 +157,11 @@ impl Rules {
     pub fn check_certificate(
         &self,
         certificate: &Certificate,
-        time: TimestampMs,
+        header: &Header,
     ) -> Result<(), CertificateError> {
+        certificate.check_header(header)?;
         let consensus = self.config.consensus.at(certificate.height());
-        let rule = consensus.full_node_rule(certificate, time);
+        let rule = consensus.full_node_rule(certificate, header.time);
         certificate.verify(self.genesis, rule, &self.validators.last)
     }
 
@@ -158,8 +171,10 @@ impl Rules {
         block: &Block,
         parent: &Tip,
     ) -> Result<(), InvalidBlock> {
-        let is_new_era = self.validators.last != self.validators.current
-            || self.config.consensus.since == block.header.height;
+        let is_new_era = parent
+            .header
+            .as_ref()
+            .is_some_and(|parent| parent.era != self.era());
         // Validators could otherwise date their attestations ahead, to skip the recovery delay.
         if let Some(Certificate::Attested { height, quorum, .. }) = &block.parent_certificate {
             let slots = self.config.consensus.at(*height).slots();
@@ -168,11 +183,31 @@ impl Rules {
                 return Err(InvalidBlock::EarlyAttestations);
             }
         }
-        match &block.parent_certificate {
-            Some(certificate) => Ok(self.check_certificate(certificate, parent.time)?),
-            None if is_new_era && parent.header.is_some() => Err(InvalidBlock::ParentNotFinal),
+        match block
+            .parent_certificate
+            .as_ref()
+            .zip(parent.header.as_ref())
+        {
+            Some((certificate, parent)) => Ok(self.check_certificate(certificate, parent)?),
+            None if is_new_era => Err(InvalidBlock::ParentNotFinal),
             None => Ok(()),
         }
+    }
+
+    /// Verifies the attestations of a block. They must be of the previous epoch, so that all had time to arrive.
+    pub(crate) fn check_attestations(&self, block: &Block) -> Result<(), InvalidBlock> {
+        let Some(quorum) = &block.attestations else {
+            return Ok(());
+        };
+        let slots = self.config.consensus.current.slots();
+        let previous =
+            slots.and_then(|slots| slots.epoch_at(block.header.time).get().checked_sub(1));
+        if quorum.link.era != self.era() || Some(quorum.link.target.epoch.get()) != previous {
+            return Err(InvalidBlock::AttestationsEpoch);
+        }
+        quorum
+            .verify(self.genesis, &self.validators.current)
+            .map_err(InvalidBlock::Attestations)
     }
 
     /// Builds the header of a block with this body on `parent`.
@@ -193,6 +228,12 @@ impl Rules {
             validators_root: self.validators.current.root(),
             next_validators_root: self.validators.next.root(),
             parameters: self.config.parameters.hash(),
+            era: self.era(),
+            first_round: Round::FIRST,
+            attestations: draft
+                .attestations
+                .as_deref()
+                .map_or(Hash::ZERO, QuorumLink::hash),
             seal: draft.seal,
         }
     }
@@ -208,6 +249,8 @@ pub struct BlockDraft {
     pub proposer: Address,
     /// Certificate of the parent; `None` for the first block, and if the parent is not final.
     pub parent_certificate: Option<Certificate>,
+    /// Attestations of the previous epoch.
+    pub attestations: Option<Box<QuorumLink>>,
     /// Seal of the block, with a zero nonce or signature.
     pub seal: Seal,
     /// Evidence of offences, in any order. Invalid evidence is left out of the block.

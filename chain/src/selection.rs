@@ -2,8 +2,8 @@
 //!
 //! Invariant: a candidate takes capacity only if the block includes it, and only as much as it pays for. So a block
 //! that is not full includes each [pending](PendingTransactions) transaction that is valid in its turn, however many
-//! invalid, oversized or failing ones have a higher priority. A block also counts as full once a candidate
-//! exceeds its write limit.
+//! invalid, oversized or failing ones have a higher priority. A candidate that exceeds the write limit
+//! was executed for free, so later ones must have at most half of its `compute_max`.
 //!
 //! An invalid candidate costs a few comparisons and reads of the state. It is neither copied nor hashed.
 
@@ -13,6 +13,7 @@ use pyralog_primitives::{ByteCount, TransactionId};
 
 use crate::compute::TRANSACTION_COMPUTE;
 use crate::execute::{ExecuteError, Execution};
+use crate::fork_tree::LayeredState;
 use crate::invalid_transaction::InvalidTransaction;
 use crate::ledger::{TransactionMetadata, to_executable};
 use crate::mempool::PoolTransaction;
@@ -34,14 +35,14 @@ impl<I: Iterator<Item = Transaction>> TransactionSource for I {
     }
 }
 
-/// Snapshot of all [candidates](crate::mempool::Mempool::candidates) of a mempool.
+/// Snapshot of all [candidates](crate::mempool::Mempool::block_candidates) of a mempool.
 #[derive(Debug, Default)]
 pub struct PendingTransactions(std::vec::IntoIter<PoolTransaction>);
 
 impl PendingTransactions {
-    /// Returns the remaining candidates.
-    pub fn as_slice(&self) -> &[PoolTransaction] {
-        self.0.as_slice()
+    /// Reports whether no candidate remains.
+    pub fn is_empty(&self) -> bool {
+        self.0.as_slice().is_empty()
     }
 }
 
@@ -79,45 +80,89 @@ fn is_full<R: StateReader>(execution: &Execution<'_, R>, count: usize) -> bool {
 }
 
 /// Candidates that a block includes, and those that it skips.
+#[derive(Debug, Default)]
 pub(crate) struct Selection {
     pub(crate) taken: Vec<Transaction>,
     pub(crate) facts: Vec<TransactionMetadata>,
     pub(crate) left_out: Vec<(TransactionId, InvalidTransaction)>,
+    /// Bound after a candidate has exceeded the write limit.
+    compute_max: Option<u64>,
+}
+
+impl Selection {
+    fn next_candidate<R: StateReader>(
+        &self,
+        execution: &Execution<'_, R>,
+        source: &mut dyn TransactionSource,
+    ) -> Option<Transaction> {
+        if is_full(execution, self.taken.len()) || self.left_out.len() == SKIPPED_COUNT_MAX {
+            return None;
+        }
+        let is_small = |body: &TransactionBody| {
+            self.compute_max
+                .is_none_or(|max| body.compute_max.get() <= max)
+        };
+        source
+            .next_candidate(&|body, bytes| is_small(body) && execution.can_include(body, bytes))
+            .filter(|candidate| is_small(&candidate.body))
+    }
+
+    fn include<R: StateReader>(
+        &mut self,
+        execution: &mut Execution<'_, R>,
+        transaction: Transaction,
+    ) -> Result<bool, StateError<R::Error>> {
+        let own = TransactionMetadata::of(&transaction);
+        match execution.apply(to_executable(&transaction, &own)) {
+            Ok(()) => {
+                self.taken.push(transaction);
+                self.facts.push(own);
+                Ok(true)
+            }
+            Err(ExecuteError::Invalid(reason)) => {
+                if matches!(reason, InvalidTransaction::TooManyWrites { .. }) {
+                    self.compute_max = Some(transaction.body.compute_max.get() / 2);
+                }
+                self.left_out.push((own.id, reason));
+                Ok(false)
+            }
+            Err(ExecuteError::State(error)) => Err(error),
+        }
+    }
 }
 
 /// Executes candidates until the block is full.
 pub(crate) fn fill_block<R: StateReader>(
     execution: &mut Execution<'_, R>,
-    transactions: &mut dyn TransactionSource,
+    source: &mut dyn TransactionSource,
 ) -> Result<Selection, StateError<R::Error>> {
-    let (mut taken, mut facts, mut left_out) = (Vec::new(), Vec::new(), Vec::new());
-    while !is_full(execution, taken.len()) && left_out.len() < SKIPPED_COUNT_MAX {
-        let Some(transaction) =
-            transactions.next_candidate(&|body, bytes| execution.can_include(body, bytes))
-        else {
-            break;
-        };
-        let own = TransactionMetadata::of(&transaction);
-        match execution.apply(to_executable(&transaction, &own)) {
-            Ok(()) => {
-                taken.push(transaction);
-                facts.push(own);
-            }
-            Err(ExecuteError::Invalid(reason)) => {
-                // The write limit is nearly reached. Trying the other candidates
-                // would take long for little gain.
-                let is_full = matches!(reason, InvalidTransaction::TooManyWrites { .. });
-                left_out.push((own.id, reason));
-                if is_full {
-                    break;
-                }
-            }
-            Err(ExecuteError::State(error)) => return Err(error),
-        }
+    let mut selection = Selection::default();
+    while let Some(candidate) = selection.next_candidate(execution, source) {
+        selection.include(execution, candidate)?;
     }
-    Ok(Selection {
-        taken,
-        facts,
-        left_out,
-    })
+    Ok(selection)
+}
+
+/// Selects step by step, for a caller that has further limits. Changes nothing in the ledger.
+#[derive(Debug)]
+pub struct Selector<'a, R> {
+    pub(crate) execution: Execution<'a, LayeredState<'a, R>>,
+    pub(crate) selection: Selection,
+}
+
+impl<R: StateReader> Selector<'_, R> {
+    /// Returns the next candidate that fits.
+    pub fn next_candidate(&self, source: &mut dyn TransactionSource) -> Option<Transaction> {
+        self.selection.next_candidate(&self.execution, source)
+    }
+
+    /// Executes a candidate, and reports whether the block includes it.
+    pub fn include(&mut self, candidate: Transaction) -> Result<bool, StateError<R::Error>> {
+        self.selection.include(&mut self.execution, candidate)
+    }
+
+    /// Returns the included transactions, in order.
+    pub fn finish(self) -> Vec<Transaction> {
+        self.selection.taken
+    }
 }

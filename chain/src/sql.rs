@@ -54,11 +54,8 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                 database: database.clone(),
                 key,
             };
-            if value.is_some() {
-                self.charge_if_new(&key)?;
+            if value.is_some() || self.state.get(&key)?.is_some() {
                 self.state.set(key, value);
-            } else if self.state.get(&key)?.is_some() {
-                self.remove_with_refund(key)?;
             }
         }
         Ok(events::sql(database, self.sender, effects.outcome))

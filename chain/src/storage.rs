@@ -89,7 +89,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
                     issued_at: self.time,
                     answered_at: None,
                 };
-                self.put_with_deposit(key(self.sender), &challenge)?;
+                self.state.put(key(self.sender), &challenge);
                 Ok(events::storage(
                     "storage_challenge",
                     journal,

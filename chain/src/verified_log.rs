@@ -81,7 +81,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         }
         statement.verify(proof)?;
         let after = VerifiedLog::new(owner, claim.to());
-        self.put_with_deposit(key, &after)?;
+        self.state.put(key, &after);
         Ok(events::append_batch(log, after.count, after.digest))
     }
 }

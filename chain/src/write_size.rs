@@ -24,7 +24,7 @@ use pyralog_primitives::{ByteCount, Hash};
 use pyralog_sql::shared::{CHANGE_BYTES_MAX, CHANGE_COUNT_MAX};
 
 use crate::membership::{
-    CANDIDATE_COUNT_MAX, DelegatorState, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,
+    CANDIDATE_COUNT_MAX, DelegatorState, Economy, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,
     VOTING_COUNT_MAX, ValidatorState,
 };
 use crate::shielded::ShieldedPool;
@@ -35,9 +35,10 @@ use crate::shielded::ShieldedPool;
 pub const BLOCK_WRITE_BYTES_MAX: ByteCount = ByteCount::new(BLOCK_WRITE_MAX as u64);
 const BLOCK_WRITE_MAX: usize = 64 * 1024 * 1024;
 
-/// Maximum bytes that the end of a block writes in addition: the proposer's account, the chain
+/// Maximum bytes that the end of a block writes in addition: the proposer's account, the economy, the chain
 /// state, and the root and frontier of the note tree.
-pub(crate) const BLOCK_END_BYTES: usize = 3 * CHANGE_OVERHEAD
+pub(crate) const BLOCK_END_BYTES: usize = 4 * CHANGE_OVERHEAD
+    + Economy::ENCODED_BYTES_MAX
     + AccountState::ENCODED_BYTES_MAX
     + ChainState::ENCODED_BYTES_MAX
     + ShieldedPool::ENCODED_BYTES_MAX;
@@ -82,7 +83,8 @@ const _: () = {
 const _: () = {
     let missed_blocks =
         VALIDATOR_COUNT_MAX * (CHANGE_OVERHEAD + MissedBlocksState::ENCODED_BYTES_MAX);
-    let evidence = BLOCK_EVIDENCE_COUNT_MAX * (CHANGE_OVERHEAD + OffenceState::ENCODED_BYTES_MAX);
+    let evidence =
+        2 * BLOCK_EVIDENCE_COUNT_MAX * (CHANGE_OVERHEAD + OffenceState::ENCODED_BYTES_MAX);
     // An append changes the most keys: its entry, its journal, and one node for
     // each level of the journal.
     let level_count = 64;

@@ -7,7 +7,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use pyralog_files::FileDisk;
-use pyralog_guard::{GUARD_DIRECTORY, GUARD_FILE_EXTENSION, Guard, guard_path};
+use pyralog_guard::{
+    ATTESTATIONS_FILE_EXTENSION, AttestationGuard, GUARD_DIRECTORY, GUARD_FILE_EXTENSION, Guard,
+    guard_path,
+};
 use pyralog_primitives::{Address, ByteCount, GenesisHash};
 
 use crate::error::CliError;
@@ -26,6 +29,7 @@ pub(crate) struct Guards {
 /// A locked, open guard and its path.
 pub(crate) struct OpenGuard {
     pub(crate) guard: Guard<FileDisk>,
+    pub(crate) attestations: AttestationGuard<FileDisk>,
     pub(crate) file: PathBuf,
 }
 
@@ -128,6 +132,13 @@ pub(crate) fn open(
             found.torn_bytes
         ));
     }
-    let file = file.to_owned();
-    Ok(OpenGuard { guard, file })
+    let path = file.with_extension(ATTESTATIONS_FILE_EXTENSION);
+    let attestations =
+        AttestationGuard::open(FileDisk::open(&path)?, guard.genesis(), guard.address())
+            .map_err(|problem| CliError::Guard { path, problem })?;
+    Ok(OpenGuard {
+        guard,
+        attestations,
+        file: file.to_owned(),
+    })
 }

@@ -6,6 +6,7 @@
 use pyralog_primitives::codec::List;
 use pyralog_primitives::{Address, Amount, BasisPoints, PublicKey, Signature, TimestampMs};
 
+use crate::application::AbciApplication;
 use crate::consensus::{Consensus, ConsensusKind};
 use crate::genesis::{Account, Genesis, GenesisParts, GenesisValidator};
 use crate::limits::PARAMETER_LIMITS;
@@ -24,6 +25,7 @@ pub(crate) struct GenesisDraft {
     pub(crate) parameters: [Option<u128>; PARAMETER_LIMITS.len()],
     /// `None` also if the validators are fixed.
     pub(crate) membership: Option<MembershipDraft>,
+    pub(crate) application: Option<AbciApplication>,
     pub(crate) accounts: Vec<AccountDraft>,
     pub(crate) validators: Vec<ValidatorDraft>,
     pub(crate) bootstrap: Vec<Option<PeerAddress>>,
@@ -79,6 +81,7 @@ impl From<GenesisParts> for GenesisDraft {
                     .collect(),
                 bounds: membership.bounds.into_vec(),
             }),
+            application: parts.application,
             accounts: parts.accounts.into_iter().map(AccountDraft::from).collect(),
             validators: parts
                 .validators
@@ -128,6 +131,7 @@ impl GenesisDraft {
                 self.parameters.map(|number| number.expect(ALL_READ)),
             ),
             membership: self.membership.map(MembershipDraft::finish),
+            application: self.application,
             accounts: accounts.collect(),
             validators,
             bootstrap: peers.collect(),

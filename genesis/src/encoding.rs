@@ -12,6 +12,7 @@ use pyralog_primitives::codec::{BoundError, Canonical, List};
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::{Address, BasisPoints, PublicKey, Signature};
 
+use crate::application::AbciApplication;
 use crate::consensus::Consensus;
 use crate::genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
@@ -28,7 +29,7 @@ const FORMAT_WITH_MEMBERSHIP: u8 = 2;
 
 const LENGTH_PREFIX_BYTES: usize = 4;
 const AMOUNT_BYTES: usize = 16;
-const PARAMETERS_BYTES: usize = 7 * 8 + 2 * AMOUNT_BYTES;
+const PARAMETERS_BYTES: usize = 8 * 8 + 4 * AMOUNT_BYTES + 4;
 const ACCOUNT_BYTES: usize = Address::BYTES + AMOUNT_BYTES;
 const VALIDATOR_BYTES_MAX: usize =
     LENGTH_PREFIX_BYTES + NAME_BYTES_MAX + PublicKey::BYTES + AMOUNT_BYTES + Signature::BYTES;
@@ -39,6 +40,7 @@ impl Canonical for Genesis {
         + 8
         + Consensus::BYTES_MAX
         + PARAMETERS_BYTES
+        + (1 + AbciApplication::BYTES_MAX)
         + (Membership::ENCODED_BYTES_MAX + VALIDATOR_COUNT_MAX * (1 + Address::BYTES + 2))
         + (LENGTH_PREFIX_BYTES + ACCOUNT_COUNT_MAX * ACCOUNT_BYTES)
         + (LENGTH_PREFIX_BYTES + VALIDATOR_COUNT_MAX * VALIDATOR_BYTES_MAX)
@@ -60,6 +62,7 @@ impl BorshSerialize for HashedPart<'_> {
         genesis.time.serialize(writer)?;
         genesis.consensus.serialize(writer)?;
         genesis.parameters.serialize(writer)?;
+        genesis.application.serialize(writer)?;
         genesis.accounts.serialize(writer)?;
         genesis.validators.serialize(writer)?;
         if let Some(membership) = &genesis.membership {
@@ -89,6 +92,7 @@ impl BorshDeserialize for Genesis {
             time: BorshDeserialize::deserialize_reader(reader)?,
             consensus: BorshDeserialize::deserialize_reader(reader)?,
             parameters: BorshDeserialize::deserialize_reader(reader)?,
+            application: BorshDeserialize::deserialize_reader(reader)?,
             accounts: read_accounts(reader)?,
             validators: read_validators(reader)?,
             membership: None,

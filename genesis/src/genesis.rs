@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::SecretKey;
 use pyralog_primitives::finality::TrustRoot;
+use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{
     Address, Amount, BasisPoints, Domain, GenesisHash, PublicKey, Signature, TimestampMs,
     VotingPower,
 };
 
+use crate::application::AbciApplication;
 use crate::collector::ErrorCollector;
 use crate::consensus::Consensus;
 use crate::draft::GenesisDraft;
@@ -40,6 +42,8 @@ pub struct Genesis {
     pub(crate) parameters: Parameters,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) membership: Option<Membership>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) application: Option<AbciApplication>,
     pub(crate) accounts: BTreeMap<Address, Amount>,
     /// Validators in order of address.
     pub(crate) validators: Vec<GenesisValidator>,
@@ -59,6 +63,8 @@ pub struct GenesisParts {
     pub parameters: Parameters,
     /// Rules by which the validators change; `None` if they are fixed.
     pub membership: Option<Membership>,
+    /// ABCI application beside the ledger.
+    pub application: Option<AbciApplication>,
     /// Initial balances, in any order.
     pub accounts: Vec<Account>,
     /// Initial validators, in any order.
@@ -85,8 +91,8 @@ pub struct GenesisValidator {
     pub public_key: PublicKey,
     /// Bonded stake. It is not part of any balance.
     pub stake: Amount,
-    /// Proof of possession of the secret key: a signature over
-    /// [`pyralog_primitives::SignBytes::proof_of_possession`] of chain id and public key.
+    /// Signature over all [fields](GentxFields). Without operator and commission, a
+    /// [proof of possession](pyralog_primitives::SignBytes::proof_of_possession) is enough.
     pub possession: Signature,
     /// Account that manages the validator and owns its stake; `None` for the address of the
     /// validator. It is encoded with the membership, and needs one.
@@ -101,6 +107,23 @@ pub struct GenesisValidator {
 }
 
 impl GenesisValidator {
+    /// Replaces the signature with one over all fields.
+    #[must_use]
+    pub fn signed(self, chain_id: &str, key: &SecretKey) -> Self {
+        let fields = GentxFields {
+            chain_id,
+            key: self.public_key,
+            name: self.name.as_str(),
+            stake: self.stake,
+            operator: self.operator,
+            commission: self.commission,
+        };
+        Self {
+            possession: key.sign(&fields.sign_bytes()),
+            ..self
+        }
+    }
+
     /// Returns the address of the validator, which identifies it in blocks and votes.
     pub fn address(&self) -> Address {
         self.public_key.address()
@@ -175,6 +198,11 @@ impl Genesis {
     /// Returns the rules by which the validators change; `None` if they are fixed.
     pub fn membership(&self) -> Option<&Membership> {
         self.membership.as_ref()
+    }
+
+    /// Returns the ABCI application; `None` if the ledger runs alone.
+    pub fn application(&self) -> Option<&AbciApplication> {
+        self.application.as_ref()
     }
 
     /// Returns the initial balances, without stakes.

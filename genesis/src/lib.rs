@@ -16,6 +16,7 @@
 //! Nothing here does IO or reads a clock. The effects of the parameters are documented
 //! where they apply: in the chain and in the consensus engines.
 
+mod application;
 mod checked_text;
 mod collector;
 mod consensus;
@@ -38,12 +39,14 @@ mod rules;
 mod slots;
 mod time;
 
+pub use application::AbciApplication;
 pub use consensus::{Consensus, ConsensusKind, RaftTiming, RoundTiming, SoloTiming};
 pub use errors::{ERROR_COUNT_MAX, GenesisError, GenesisErrors, Line};
 pub use explanation::Explanation;
 pub use genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
 };
+pub use limits::RULES_VERSION_MAX;
 pub use membership::{
     MembersParameters, Membership, MembershipKind, MembershipParameters, ParameterEntry,
     ParameterError, ParameterRange, StakeParameters,

@@ -3,7 +3,7 @@
 //! The comment of each row explains the limits. Parsing, validation, the comments of a
 //! new document and the tables of the specification use these rows.
 
-use pyralog_primitives::Amount;
+use pyralog_primitives::attestation::QuorumLink;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::block::{
     BLOCK_BYTES_MAX as BLOCK_BYTES_ANYWHERE, BLOCK_EVIDENCE_COUNT_MAX,
@@ -12,6 +12,7 @@ use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::TRANSACTION_BYTES_MAX as TRANSACTION_BYTES_ANYWHERE;
 use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::{Amount, RulesVersion};
 
 use crate::parameters::BLOCK_OVERHEAD_BYTES;
 use crate::problem::Problem;
@@ -146,7 +147,7 @@ const EVIDENCE_AGE_BLOCKS_MAX: Limit = Limit::new(
     "evidence_age_blocks_max",
     Unit::Plain,
     [100, 100_000, 10_000_000],
-    "Maximum age of evidence against a validator, in blocks",
+    "Age in blocks from which evidence against a validator expires, if its time has passed too",
 );
 
 /// At least the maximum age of evidence: otherwise stake can be withdrawn before it can
@@ -158,8 +159,50 @@ const UNBONDING_BLOCKS: Limit = Limit::new(
     "Unbonding period of withdrawn stake, in blocks; at least the maximum age of evidence",
 );
 
+/// Too low: light clients often need a new checkpoint. Too high: they trust validators whose stake is gone.
+pub(crate) const TRUSTING_PERIOD: Limit = Limit::new(
+    "trusting_period",
+    Unit::Period,
+    [SECOND, 14 * DAY, 365 * DAY],
+    "Time for which light clients trust a validator set; with staking, at most 2/3 of unbonding_time",
+);
+
+/// Too low: filling the memory of all nodes is cheap. Too high: new accounts are unaffordable.
+const STATE_DEPOSIT: Limit = Limit::new(
+    "state_deposit",
+    Unit::Tokens,
+    [
+        0,
+        Amount::UNITS_PER_TOKEN / 100,
+        1_000 * Amount::UNITS_PER_TOKEN,
+    ],
+    "Deposit for each key of the state, in tokens",
+);
+
+/// Too low: filling the disks of all nodes is cheap. Too high: documents are unaffordable.
+const STATE_BYTE_DEPOSIT: Limit = Limit::new(
+    "state_byte_deposit",
+    Unit::Tokens,
+    [
+        0,
+        Amount::UNITS_PER_TOKEN / 100_000,
+        Amount::UNITS_PER_TOKEN,
+    ],
+    "Deposit for each byte of the state, in tokens",
+);
+
+/// Latest version of the execution rules that this release implements. It implements all earlier ones too.
+pub const RULES_VERSION_MAX: RulesVersion = RulesVersion::new(2);
+
+const RULES_VERSION: Limit = Limit::new(
+    "rules_version",
+    Unit::Plain,
+    [1, 2, RULES_VERSION_MAX.get() as u128],
+    "Version of the execution rules; an upgrade raises it",
+);
+
 /// Section `[parameters]`, in encoding order.
-pub(crate) const PARAMETER_LIMITS: [Limit; 9] = [
+pub(crate) const PARAMETER_LIMITS: [Limit; 13] = [
     BLOCK_BYTES_MAX,
     TRANSACTION_BYTES_MAX,
     BLOCK_COMPUTE_MAX,
@@ -169,6 +212,10 @@ pub(crate) const PARAMETER_LIMITS: [Limit; 9] = [
     TIME_DRIFT_MAX,
     EVIDENCE_AGE_BLOCKS_MAX,
     UNBONDING_BLOCKS,
+    TRUSTING_PERIOD,
+    STATE_DEPOSIT,
+    STATE_BYTE_DEPOSIT,
+    RULES_VERSION,
 ];
 
 /// Section `[consensus]` of kind `solo`. Too low: the node only spins. Too high: users
@@ -363,7 +410,10 @@ const _: () = {
     assert!(TRANSACTION_BYTES_MAX.max == TRANSACTION_BYTES_ANYWHERE as u128);
     let counts_and_option = 4 + 4 + 1;
     let evidence = BLOCK_EVIDENCE_COUNT_MAX * Evidence::ENCODED_BYTES_MAX;
-    let rest = Header::ENCODED_BYTES_MAX + Certificate::DIRECT_BYTES_MAX;
+    let rest = Header::ENCODED_BYTES_MAX
+        + Certificate::DIRECT_BYTES_MAX
+        + 1
+        + QuorumLink::ENCODED_BYTES_MAX;
     assert!(BLOCK_OVERHEAD_BYTES.get() >= (counts_and_option + evidence + rest) as u64);
 };
 

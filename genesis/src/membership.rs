@@ -26,7 +26,7 @@ const TOKEN: u128 = Amount::UNITS_PER_TOKEN;
 const PERCENT: u128 = 100;
 
 /// Parameters that governance cannot change.
-const IMMUTABLE: [&str; 7] = [
+const IMMUTABLE: [&str; 10] = [
     "base_fee_initial",
     "time_drift_max",
     "evidence_age_blocks_max",
@@ -34,6 +34,9 @@ const IMMUTABLE: [&str; 7] = [
     "unbonding_time",
     "epoch_blocks",
     "state_deposit",
+    "state_byte_deposit",
+    "trusting_period",
+    "rules_version",
 ];
 
 /// Type of a parameter.
@@ -109,8 +112,6 @@ parameters! {
             "Maximum voting period";
         timelock: DurationMs = [0, 0, 90 * DAY],
             "Delay between the passing of a proposal and its execution";
-        state_deposit: Amount = [0, TOKEN / 100, 1_000 * TOKEN],
-            "Deposit for each new key of the state, in tokens";
         free_transactions_per_block: u64 = [0, 0, 65_536],
             "If above 0, the base fee is waived, and an account may send this many transactions per block";
     }
@@ -123,8 +124,6 @@ parameters! {
             "Voting period";
         timelock: DurationMs = [0, 2 * DAY, 90 * DAY],
             "Delay between the passing of a proposal and its execution";
-        state_deposit: Amount = [0, TOKEN / 100, 1_000 * TOKEN],
-            "Deposit for each new key of the state, in tokens";
         proposal_deposit: Amount = [1, 1_000 * TOKEN, 1_000_000_000_000 * TOKEN],
             "Deposit for a proposal, in tokens";
         quorum: BasisPoints = [PERCENT, 3_340, 90 * PERCENT],
@@ -334,14 +333,6 @@ impl Membership {
         }
     }
 
-    /// Returns the deposit for a new key of the state.
-    pub fn state_deposit(&self) -> Amount {
-        match &self.parameters {
-            MembershipParameters::Members(parameters) => parameters.state_deposit,
-            MembershipParameters::Stake(parameters) => parameters.state_deposit,
-        }
-    }
-
     /// Returns the voting period.
     pub fn voting_period(&self) -> DurationMs {
         match &self.parameters {
@@ -397,7 +388,7 @@ impl Membership {
         let mut report = ErrorCollector::without_lines();
         rules::check_changed_parameters(&shared.map(Some), &mut report);
         let drafted: Vec<_> = membership_numbers.iter().copied().map(Some).collect();
-        rules::check_membership_parameters(kind, &drafted, &mut report);
+        rules::check_membership_parameters(kind, &shared.map(Some), &drafted, &mut report);
         if let Some(error) = report
             .finish()
             .err()

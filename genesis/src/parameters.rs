@@ -2,16 +2,17 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::{
-    Amount, BlockCount, ByteCount, Compute, Domain, DurationMs, ParametersHash,
+    Amount, BlockCount, ByteCount, Compute, Domain, DurationMs, ParametersHash, RulesVersion,
 };
 use schemars::JsonSchema;
 
 use crate::collector::ErrorCollector;
 use crate::errors::GenesisErrors;
 use crate::limits::PARAMETER_LIMITS;
+use crate::membership::{Membership, MembershipParameters};
 use crate::rules;
 
-/// Maximum size of a block besides its transactions: header, certificate of a full
+/// Maximum size of a block besides its transactions: header, certificate and attestations of a full
 /// validator set, evidence, and list lengths.
 pub const BLOCK_OVERHEAD_BYTES: ByteCount = ByteCount::new(40 * 1024);
 
@@ -47,12 +48,29 @@ pub struct Parameters {
     pub evidence_age_blocks_max: BlockCount,
     /// Unbonding period of withdrawn stake.
     pub unbonding_blocks: BlockCount,
+    /// Time for which light clients trust a validator set.
+    pub trusting_period: DurationMs,
+    /// Deposit for each key of the state.
+    pub state_deposit: Amount,
+    /// Deposit for each byte of the state.
+    pub state_byte_deposit: Amount,
+    /// Version of the execution rules.
+    pub rules_version: RulesVersion,
 }
 
 impl Parameters {
     /// Returns the hash committed to by block headers.
     pub fn hash(&self) -> ParametersHash {
         ParametersHash::new(Domain::Parameters.hash_encoded(self))
+    }
+
+    /// Returns the minimum time for which evidence is valid: the unbonding time, or without staking one and a half
+    /// trusting periods. So there is time to report an attack on a light client.
+    pub fn evidence_period(&self, membership: Option<&Membership>) -> DurationMs {
+        match membership.map(|membership| &membership.parameters) {
+            Some(MembershipParameters::Stake(stake)) => stake.unbonding_time,
+            _ => DurationMs::new(self.trusting_period.get() / 2 * 3),
+        }
     }
 
     /// Checks that the parameters are within their limits and consistent with each other.
@@ -74,6 +92,10 @@ impl Parameters {
             self.time_drift_max.get().into(),
             self.evidence_age_blocks_max.get().into(),
             self.unbonding_blocks.get().into(),
+            self.trusting_period.get().into(),
+            self.state_deposit.get(),
+            self.state_byte_deposit.get(),
+            self.rules_version.get().into(),
         ]
     }
 
@@ -89,6 +111,10 @@ impl Parameters {
             drift,
             age,
             unbonding,
+            trusting,
+            per_key,
+            per_byte,
+            version,
         ] = numbers;
         Self {
             block_bytes_max: ByteCount::new(within_u64(block)),
@@ -100,6 +126,10 @@ impl Parameters {
             time_drift_max: DurationMs::new(within_u64(drift)),
             evidence_age_blocks_max: BlockCount::new(within_u64(age)),
             unbonding_blocks: BlockCount::new(within_u64(unbonding)),
+            trusting_period: DurationMs::new(within_u64(trusting)),
+            state_deposit: Amount::new(per_key),
+            state_byte_deposit: Amount::new(per_byte),
+            rules_version: RulesVersion::new(version.try_into().expect("it is within its limit")),
         }
     }
 }

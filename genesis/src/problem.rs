@@ -230,6 +230,43 @@ pub enum Problem {
         "the validator of the consensus 'solo' cannot change; remove this section or change the consensus"
     )]
     SoloWithMembership,
+    /// Anyone could buy a seat in a consensus that one validator can fork.
+    #[error(
+        "under raft one validator can fork the chain, so seats must not be for sale; write kind = \"members\", or choose another consensus"
+    )]
+    RaftWithStake,
+    /// Light clients would trust validators that can no longer be slashed.
+    #[error(
+        "the trusting period exceeds two thirds of unbonding_time; write {max} or less, or raise unbonding_time"
+    )]
+    TrustBeyondUnbonding {
+        /// Two thirds of the unbonding time.
+        max: Quantity,
+    },
+    /// Neither fees nor deposits would limit the state.
+    #[error(
+        "without fees, only deposits limit the state; write more than 0, so that the balance of an account is its quota"
+    )]
+    StateWithoutQuota,
+    /// A block cannot hold the largest report of a forged header.
+    #[error("with staking, the largest evidence must fit a transaction; write {min} or more")]
+    EvidenceAboveLimit {
+        /// Minimum of the limit.
+        min: Quantity,
+    },
+    /// The network cannot have an ABCI application.
+    #[error(
+        "an ABCI application chooses the validators, and cannot undo blocks; remove [membership], and choose a consensus without forks"
+    )]
+    UnsupportedApplication,
+    /// The name of an application is malformed.
+    #[error("invalid name of an application; write 1 to 64 printable ASCII characters")]
+    ApplicationName,
+    /// The signature of a validator covers only its key.
+    #[error(
+        "this signature does not cover operator and commission; have the validator run `pyralog genesis gentx`"
+    )]
+    UnsignedOperator,
     /// A field needs another kind of membership.
     #[error("this key needs a [membership] section{}; add one, or remove the key", if *.needs_stake { " of kind 'stake'" } else { "" })]
     NeedsMembership {
@@ -368,7 +405,7 @@ pub enum Problem {
     /// The proof of possession is invalid.
     #[error(
         "invalid proof of possession for chain '{chain_id}'; \
-         have the validator sign for this chain id, and copy key and signature again"
+         have the validator sign for this chain id, and copy all fields unchanged"
     )]
     PossessionRefused {
         /// Chain id that the validator must sign.

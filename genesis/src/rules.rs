@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::validators::{TOTAL_POWER_MAX, VALIDATOR_COUNT_MAX};
-use pyralog_primitives::{Amount, BasisPoints, PublicKey, SignBytes};
+use pyralog_primitives::{Amount, BasisPoints, SignBytes};
 
+use crate::application::BLOCK_GAS_MAX;
 use crate::collector::ErrorCollector;
 use crate::consensus::ConsensusKind;
 use crate::draft::{AccountDraft, GenesisDraft, MembershipDraft, ValidatorDraft};
@@ -45,6 +47,25 @@ pub(crate) fn check(draft: &GenesisDraft, report: &mut ErrorCollector<'_>) {
             report.report(&FieldPath::of("consensus").key("kind"), problem);
         }
         _ => {}
+    }
+    if let Some(application) = &draft.application {
+        check_limits(
+            "application",
+            &[BLOCK_GAS_MAX],
+            &[Some(application.block_gas_max.into())],
+            report,
+        );
+        if draft.membership.is_some()
+            || draft
+                .consensus
+                .as_ref()
+                .is_some_and(|consensus| consensus.kind.has_forks())
+        {
+            report.report(
+                &FieldPath::of("application"),
+                Problem::UnsupportedApplication,
+            );
+        }
     }
     check_bootstrap(&draft.bootstrap, report);
 }
@@ -103,7 +124,21 @@ pub(crate) fn check_parameters(
     // Numbers outside their limits are already reported and are not compared.
     let within =
         |index: usize| numbers[index].filter(|n| PARAMETER_LIMITS[index].check(*n).is_ok());
-    let [block, transaction, _, initial, min, _, _, age, unbonding] = std::array::from_fn(within);
+    let [
+        block,
+        transaction,
+        _,
+        initial,
+        min,
+        _,
+        _,
+        age,
+        unbonding,
+        _,
+        _,
+        _,
+        _,
+    ] = std::array::from_fn(within);
     let mut compare = |index: usize, broken: bool, problem: Problem| {
         if broken {
             report.report(
@@ -148,9 +183,15 @@ fn find_number(limits: &[Limit], numbers: &[Option<u128>], key: &str) -> Option<
     number.filter(|number| limit.check(*number).is_ok())
 }
 
+/// Returns the longest trusting period that leaves a third of the unbonding time to report an attack.
+pub(crate) fn trusting_period_max(kind: MembershipKind, numbers: &[Option<u128>]) -> Option<u128> {
+    find_number(kind.limits(), numbers, "unbonding_time").map(|time| time / 3 * 2)
+}
+
 /// Checks the parameters of a membership, individually and against each other.
 pub(crate) fn check_membership_parameters(
     kind: MembershipKind,
+    shared: &[Option<u128>],
     numbers: &[Option<u128>],
     report: &mut ErrorCollector<'_>,
 ) {
@@ -166,6 +207,38 @@ pub(crate) fn check_membership_parameters(
             &path("unbonding_time"),
             Problem::UnbondingWithinVote { min },
         );
+    }
+    let find_shared = |key| find_number(&PARAMETER_LIMITS, shared, key);
+    if let Some(max) = trusting_period_max(kind, numbers)
+        && find_shared("trusting_period") > Some(max)
+    {
+        let max = Quantity::new(max, Unit::Period);
+        report.report(
+            &FieldPath::of("parameters").key("trusting_period"),
+            Problem::TrustBeyondUnbonding { max },
+        );
+    }
+    // Forgers choose the size of their certificate.
+    for (key, min, unit) in [
+        ("transaction_bytes_max", 80 * 1024, Unit::Bytes),
+        ("block_compute_max", 40_000_000, Unit::Plain),
+    ] {
+        if kind == MembershipKind::Stake && find_shared(key).is_some_and(|limit| limit < min) {
+            report.report(
+                &FieldPath::of("parameters").key(key),
+                Problem::EvidenceAboveLimit {
+                    min: Quantity::new(min, unit),
+                },
+            );
+        }
+    }
+    for key in ["state_deposit", "state_byte_deposit"] {
+        if find("free_transactions_per_block") > Some(0) && find_shared(key) == Some(0) {
+            report.report(
+                &FieldPath::of("parameters").key(key),
+                Problem::StateWithoutQuota,
+            );
+        }
     }
     if let [Some(min), Some(max)] = ["inflation_min", "inflation_max"].map(find)
         && min > max
@@ -186,7 +259,18 @@ fn check_membership(
         numbers,
         bounds,
     } = membership;
-    check_membership_parameters(*kind, numbers, report);
+    check_membership_parameters(*kind, &draft.parameters, numbers, report);
+    if *kind == MembershipKind::Stake
+        && draft
+            .consensus
+            .as_ref()
+            .is_some_and(|consensus| consensus.kind == ConsensusKind::Raft)
+    {
+        report.report(
+            &FieldPath::of("membership").key("kind"),
+            Problem::RaftWithStake,
+        );
+    }
     if draft
         .consensus
         .as_ref()
@@ -366,8 +450,29 @@ fn check_key(
     let (Some(possession), Some(chain_id)) = (&validator.possession, chain_id) else {
         return;
     };
-    let message = SignBytes::proof_of_possession(chain_id.as_str(), key);
-    if PublicKey::verify(key, &message, possession).is_err() {
+    let (Some(name), Some(stake)) = (&validator.name, validator.stake) else {
+        return;
+    };
+    let ValidatorDraft {
+        operator,
+        commission,
+        ..
+    } = *validator;
+    let gentx = GentxFields {
+        chain_id: chain_id.as_str(),
+        key: *key,
+        name: name.as_str(),
+        stake,
+        operator,
+        commission,
+    };
+    let has_signed = |message| key.verify(&message, possession).is_ok();
+    if has_signed(SignBytes::proof_of_possession(chain_id.as_str(), key)) {
+        // Whoever assembles the document must not be able to redirect the stake.
+        if operator.is_some() || commission > BasisPoints::ZERO {
+            report.report(&path.clone().key("possession"), Problem::UnsignedOperator);
+        }
+    } else if !has_signed(gentx.sign_bytes()) {
         let chain_id = chain_id.clone();
         let problem = Problem::PossessionRefused { chain_id };
         report.report(&path.clone().key("possession"), problem);

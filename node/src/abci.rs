@@ -14,16 +14,14 @@ use jsonrpsee::http_client::HttpClient;
 use pyralog_abci::proto::{self, request::Value as Request, response::Value as Response};
 use pyralog_abci::snapshot::Restorer;
 use pyralog_abci::{
-    AppError, Client, ExternalApp, PendingRequest, check_init_chain, check_tx_error,
+    AppSettings, ExternalApp, PendingRequest, app_state_hash, check_init_chain, check_tx_error,
     cometbft_genesis, cometbft_validator_key,
 };
-use pyralog_chain::Application;
 use pyralog_config::ConsensusSettings;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::state::StateKey;
-use pyralog_primitives::{BlockCount, Height, SecretKey};
-use pyralog_replica::{OpenError, Replica};
+use pyralog_primitives::{BlockCount, SecretKey};
+use pyralog_replica::Replica;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
@@ -76,6 +74,19 @@ pub enum AbciError {
     /// The options do not fit together, or not the network.
     #[error("{0}")]
     Unsupported(&'static str),
+    /// The node has no address for the application of the network.
+    #[error("this chain has the ABCI application {0:?}; set consensus.app to its address")]
+    MissingApp(String),
+    /// The genesis state of the application is not that of the network.
+    #[error(
+        "the SHA-256 of consensus.app_state is {found}, but state_sha256 of the genesis document is {expected}; use the file of this network"
+    )]
+    WrongAppState {
+        /// Hash of the file.
+        found: String,
+        /// Hash in the genesis document.
+        expected: String,
+    },
     /// `abci init` would replace a file.
     #[error("{} exists; choose a new directory", .0.display())]
     Exists(PathBuf),
@@ -248,42 +259,42 @@ pub(crate) async fn connect_app(
     settings: &ConsensusSettings,
     genesis: &Genesis,
     replica: &Replica,
+    home: &Home,
 ) -> Result<Option<ExternalApp>, NodeError> {
-    let address = app_address(settings)?;
-    let had_app = replica
-        .store()
-        .get(&StateKey::AppHash)
-        .map_err(OpenError::from)?
-        .is_some();
-    if replica.ledger.info().height >= Height::FIRST && had_app != address.is_some() {
-        let message = if had_app {
-            "this chain has an ABCI application; set consensus.app to its address"
-        } else {
-            "this chain has started without an ABCI application; set consensus.app to ledger"
-        };
-        return Err(AbciError::Unsupported(message).into());
-    }
-    let Some(address) = address else {
-        return Ok(None);
+    let (address, application) = match (app_address(settings)?, genesis.application()) {
+        (Some(address), Some(application)) => (address, application),
+        (None, None) if settings.app_state.0.is_none() => return Ok(None),
+        (None, Some(application)) => {
+            return Err(AbciError::MissingApp(application.name.to_string()).into());
+        }
+        (_, None) => {
+            let message = "the genesis document has no [application]; remove consensus.app and consensus.app_state, or create a network that names the application";
+            return Err(AbciError::Unsupported(message).into());
+        }
     };
-    if genesis.membership().is_some() {
-        let message = "an ABCI application chooses the validators; remove [membership] from the genesis document";
-        return Err(AbciError::Unsupported(message).into());
-    }
-    let app_state = settings
+    let state = settings
         .app_state
         .0
         .as_deref()
-        .map(|path| read_text(path, APP_STATE_BYTES_MAX));
-    let app_state = app_state.transpose()?.unwrap_or_default().into_bytes();
-    let client = Client::connect(address, CONNECT_TIMEOUT)
-        .await
-        .map_err(|error| Halt::App(AppError::Client(error)))?;
-    let app = ExternalApp::handshake(
-        client,
-        (genesis, app_state),
-        (&replica.ledger, replica.store()),
-    )
-    .await;
+        .map(|path| read_text(path, APP_STATE_BYTES_MAX))
+        .transpose()?
+        .map(String::into_bytes);
+    let hashes = [
+        state.as_deref().map(app_state_hash),
+        application.state_sha256,
+    ];
+    if hashes[0] != hashes[1] {
+        let [found, expected] =
+            hashes.map(|hash| hash.map_or("none".to_owned(), |hash| hash.to_string()));
+        return Err(AbciError::WrongAppState { found, expected }.into());
+    }
+    let settings = AppSettings {
+        address,
+        connect_timeout: CONNECT_TIMEOUT,
+        application,
+        state: state.unwrap_or_default(),
+        record_file: &home.store().with_file_name("abci-block"),
+    };
+    let app = ExternalApp::handshake(settings, genesis, (&replica.ledger, replica.store())).await;
     Ok(Some(app.map_err(Halt::App)?))
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
 use pyralog_driver::DiscardedRounds;
-use pyralog_primitives::{Address, Height};
+use pyralog_primitives::{Address, BlockId, Height};
 
 use crate::abci::AbciArgs;
 use crate::roles::{ObeliskArgs, PyramidArgs};
@@ -92,6 +92,9 @@ pub struct Args {
     /// Decide this height again, without its rounds up to ROUND, after they have decided an invalid block; all operators must agree on that
     #[arg(long, help_heading = NETWORK_NODE, value_name = "HEIGHT:ROUND", requires = "genesis")]
     pub(crate) discard_rounds: Option<DiscardedRounds>,
+    /// Under pos-pow-fallback, trust the mined blocks up to this one, although the node has not seen the validators stall
+    #[arg(long, help_heading = NETWORK_NODE, value_name = "ID", requires = "genesis")]
+    pub(crate) fallback_checkpoint: Option<BlockId>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657
     #[arg(long, global = true, help_heading = NETWORK_NODE, value_name = "KEY=VALUE", action = ArgAction::Append)]
     pub(crate) set: Vec<String>,

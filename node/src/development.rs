@@ -76,7 +76,7 @@ mod tests {
         let genesis = Genesis::parse(&genesis_document()).unwrap();
         assert!(genesis.is_development());
         // Users and tools rely on this hash.
-        let expected = "016e3f1107efef53b51c5e4fc6e657e557d7a0982c8a9d18f28f7cd7ddf01dcd";
+        let expected = "0186fdb204f5c6825a5514d41994916c4b3f56e4ff5b56c30ba3062a658cd188";
         assert_eq!(genesis.hash().to_string(), expected);
         for (name, address, balance) in accounts() {
             assert_eq!(genesis.accounts().get(&address), Some(&balance), "{name}");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
-use pyralog_primitives::{Height, SecretKey};
+use pyralog_primitives::{BlockId, Height, SecretKey};
 use pyralog_signer::{Endpoint, read_token, unlock_key};
 
 use crate::args::{Args, Command};
@@ -30,6 +30,7 @@ pub(crate) struct ChainSpec {
     /// Height of an upgrade that the operator ignores.
     pub(crate) skipped_upgrade: Option<Height>,
     pub(crate) discarded_rounds: Option<pyralog_driver::DiscardedRounds>,
+    pub(crate) fallback_checkpoint: Option<BlockId>,
     /// `None` if the node does not mine.
     pub(crate) mining: Option<MinerSettings>,
     /// Key that signs the commits of shared databases.
@@ -50,6 +51,7 @@ impl ChainSpec {
                 genesis,
                 skipped_upgrade: args.skip_upgrade,
                 discarded_rounds: args.discard_rounds,
+                fallback_checkpoint: args.fallback_checkpoint,
                 account_key: None,
                 mining: args
                     .mine
@@ -84,6 +86,9 @@ pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Resul
         "does not support failover; remove --failover"
     } else if kind.has_forks() && is_external {
         "does not support ABCI, which cannot undo a block"
+    } else if args.fallback_checkpoint.is_some() && (is_external || genesis.membership().is_none())
+    {
+        "has no fallback; remove --fallback-checkpoint"
     } else if args.discard_rounds.is_some() && matches!(args.command, Some(Command::Abci(_))) {
         "is replaced by CometBFT here; remove --discard-rounds"
     } else {

@@ -99,7 +99,7 @@ impl Node {
         (p2p_runtime, sql_threads): (&Handle, Option<SqlThreads>),
     ) -> Result<Self, NodeError> {
         let replica = open(&network, home, &settings, files)?;
-        let app = abci::connect_app(&settings.consensus, &network.genesis, &replica).await?;
+        let app = abci::connect_app(&settings.consensus, &network.genesis, &replica, home).await?;
         let is_under_cometbft = matches!(consensus, ConsensusMode::CometBft(_));
         let metrics = Arc::new(Metrics::new(env!("CARGO_PKG_VERSION")));
         let (tracer, exporter) = traces::start(&settings.traces, &network.genesis)?.unzip();
@@ -415,7 +415,7 @@ impl SharedHandles {
         };
         let stop = self.stop.clone();
         spawn("abci", move |runtime| {
-            runtime.block_on(thread.run(cometbft.requests, stop))
+            thread.run(runtime.handle(), cometbft.requests, stop)
         })
     }
 
@@ -575,6 +575,7 @@ fn driver_settings(network: &ChainSpec, has_peers: bool) -> pyralog_driver::Sett
         has_peers,
         is_miner: network.mining.is_some(),
         discarded_rounds: network.discarded_rounds,
+        fallback_checkpoint: network.fallback_checkpoint,
     }
 }
 

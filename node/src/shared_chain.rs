@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use pyralog_chain::fees::{fee_limit, signed_size};
+use pyralog_chain::fees::{default_tip, fee_limit, signed_size};
 use pyralog_chain::membership::ValidatorState;
 use pyralog_chain::mempool::{Rejection, Source};
 use pyralog_chain::{ActionError, transaction_compute};
@@ -159,7 +159,10 @@ impl NodeChain {
             actions: List::new(vec![action]).expect("one action is few"),
             work: None,
         };
-        body.fee_max = fee_limit(&body, head.chain.base_fee).unwrap_or(Amount::MAX);
+        let prices = self.pool.counts().await.unwrap_or_default();
+        body.tip = default_tip(&body, prices.suggested_tip);
+        body.fee_max =
+            fee_limit(&body, head.chain.base_fee.max(prices.base_fee)).unwrap_or(Amount::MAX);
         let (valid_until, bytes) = (body.valid_until, signed_size(&body));
         let signed = body.sign(key).map_err(not_sent)?;
         let results = self.pool.submit(Source::new(0), vec![signed], bytes).await;

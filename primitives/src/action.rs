@@ -164,9 +164,9 @@ pub enum Action {
         /// The proof and its public inputs.
         proof: ProofWithInputs,
     },
-    /// Reports that a validator signed a forged header for a light client.
+    /// Reports that validators certified a forged header for a light client.
     ReportLightClientAttack {
-        /// The signature, and the two headers.
+        /// The certificate, and the two headers.
         evidence: Box<LightClientAttack>,
     },
     /// Passes a transaction to the ABCI application of the network. It must be the only action of its

@@ -11,9 +11,11 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::certificate::{CertificateError, Signers, quorum_signatures};
+use crate::batch::{BatchItem, verify_batch};
+use crate::certificate::{CertificateError, Signers, UNFINALIZED_COUNT_MAX, quorum_signatures};
 use crate::codec::{Canonical, List};
 use crate::finality::FinalityRule;
+use crate::hash::{Domain, Hash};
 use crate::ids::{BlockId, GenesisHash};
 use crate::keys::{Address, BadSignature, PublicKey, Signature};
 use crate::numbers::{Epoch, Era, Height};
@@ -84,9 +86,12 @@ impl Link {
         SignBytes::from_fields(Purpose::Attestation, &(genesis, self))
     }
 
-    /// Reports whether a quorum for this link finalizes its source.
+    /// Reports whether a quorum for this link finalizes its source. The height of the target must be plausible,
+    /// because evidence takes its age from it.
     pub fn is_finalizing(&self) -> bool {
+        let distance = self.target.height.since(self.source.height);
         self.source.epoch.get().checked_add(1) == Some(self.target.epoch.get())
+            && distance.is_some_and(|blocks| blocks.get() <= UNFINALIZED_COUNT_MAX as u64)
     }
 
     /// Reports whether a validator that signs both links can be slashed: they are different links to the
@@ -165,6 +170,21 @@ impl Canonical for QuorumLink {
 }
 
 impl QuorumLink {
+    /// Returns the hash to which a header commits.
+    pub fn hash(&self) -> Hash {
+        Domain::QuorumLink.hash_encoded(self)
+    }
+
+    /// Verifies that more than two thirds of the power of `set` have signed the link.
+    pub fn verify(&self, genesis: GenesisHash, set: &ValidatorSet) -> Result<(), CertificateError> {
+        let message = self.link.sign_bytes(genesis);
+        let items: Vec<_> = self
+            .signatures(FinalityRule::Supermajority, set)?
+            .map(|(key, signature)| BatchItem::new(key, signature, &message))
+            .collect();
+        Ok(verify_batch(&items)?)
+    }
+
     /// Collects the signatures of the members of `set` for a link. They need not be a quorum.
     pub fn assemble(
         link: Link,

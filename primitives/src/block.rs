@@ -1,13 +1,14 @@
 //! Block headers and blocks.
 //!
 //! The state root and receipts root in a header are those after its *parent*, so that
-//! execution overlaps with consensus. A header contains no round: it does not change when
+//! execution overlaps with consensus. A header does not name its round: it does not change when
 //! the block is proposed again.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::attestation::QuorumLink;
 use crate::certificate::Certificate;
 use crate::codec::{Canonical, List, Version, required_option};
 use crate::hash::{Domain, Hash};
@@ -17,11 +18,11 @@ use crate::ids::{
 use crate::keys::{Address, Signature};
 use crate::merkle::{MerkleRoot, encoded_root, merkle_root};
 use crate::mining::{MiningJob, WorkSeal};
-use crate::numbers::{Height, TimestampMs, WorkNonce};
+use crate::numbers::{Era, Height, Round, TimestampMs, WorkNonce};
 use crate::receipt::{Receipt, summarize_receipts};
-use crate::sign_bytes::{Purpose, SignBytes};
+use crate::sign_bytes::SignBytes;
 use crate::transaction::Transaction;
-use crate::vote::Evidence;
+use crate::vote::{Evidence, SignedSlot};
 
 /// Maximum block size. Too low: full blocks of small transfers do not fit. Too high: one
 /// peer could exhaust a node's memory. Genesis may set a smaller limit.
@@ -31,7 +32,7 @@ pub const BLOCK_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub const BLOCK_TRANSACTION_COUNT_MAX: usize = 65_536;
 /// Maximum number of evidence items in a block. Further evidence waits for the next
 /// block.
-pub const BLOCK_EVIDENCE_COUNT_MAX: usize = 64;
+pub const BLOCK_EVIDENCE_COUNT_MAX: usize = 16;
 
 /// Block header. Its hash is the block id.
 #[derive(
@@ -47,7 +48,7 @@ pub const BLOCK_EVIDENCE_COUNT_MAX: usize = 64;
 )]
 #[serde(deny_unknown_fields)]
 pub struct Header {
-    /// Version of the protocol rules.
+    /// Version of the format.
     pub version: Version,
     /// Genesis hash of the network.
     pub genesis: GenesisHash,
@@ -75,6 +76,12 @@ pub struct Header {
     pub next_validators_root: MerkleRoot,
     /// Hash of the parameters in force.
     pub parameters: ParametersHash,
+    /// Number of changes of validators, consensus and rules before this block.
+    pub era: Era,
+    /// First round that counts at this height: 0, unless the operators have discarded rounds.
+    pub first_round: Round,
+    /// Hash of the attestations; zero if the block has none.
+    pub attestations: Hash,
     /// Additional proof that the block is acceptable, besides votes.
     pub seal: Seal,
 }
@@ -111,7 +118,7 @@ impl Seal {
 
 impl Canonical for Header {
     const ENCODED_BYTES_MAX: usize =
-        1 + 10 * Hash::BYTES + 2 * 8 + Address::BYTES + 1 + Signature::BYTES;
+        1 + 11 * Hash::BYTES + 2 * 8 + 2 * 4 + Address::BYTES + 1 + Signature::BYTES;
 }
 
 impl Header {
@@ -140,7 +147,26 @@ impl Header {
 
     /// Returns the message that the proposer of a slot signs.
     pub fn slot_sign_bytes(&self) -> SignBytes {
-        SignBytes::from_fields(Purpose::SlotHeader, &self.hash_with(Seal::Empty))
+        SignBytes::slot(
+            self.genesis,
+            self.time,
+            self.height,
+            self.hash_with(Seal::Empty),
+        )
+    }
+
+    /// Returns the signature of the proposer with the data that it covers; `None` if the block is not for a slot.
+    pub fn signed_slot(&self) -> Option<SignedSlot> {
+        let Seal::Slot(signature) = self.seal else {
+            return None;
+        };
+        Some(SignedSlot {
+            time: self.time,
+            height: self.height,
+            header: self.hash_with(Seal::Empty),
+            validator: self.proposer,
+            signature,
+        })
     }
 
     fn hash_with(&self, seal: Seal) -> Hash {
@@ -171,6 +197,9 @@ pub struct Block {
     /// Finality certificate of the parent. The first block has none, and a block with a seal may have none.
     #[serde(deserialize_with = "required_option")]
     pub parent_certificate: Option<Certificate>,
+    /// Attestations of the previous epoch, by which proof of stake counts downtime.
+    #[serde(deserialize_with = "required_option")]
+    pub attestations: Option<Box<QuorumLink>>,
 }
 
 impl Canonical for Block {
@@ -192,6 +221,9 @@ pub enum BlockError {
     /// The evidence is unordered or contains a duplicate.
     #[error("the evidence is not in strictly ascending order of its encoding")]
     EvidenceOrder,
+    /// The attestations do not match the header.
+    #[error("the attestations do not match the hash in the header")]
+    Attestations,
     /// The first block has a parent, or a later block has none.
     #[error("every block except the first needs a parent and its certificate")]
     Parent,
@@ -241,6 +273,14 @@ impl Block {
             .is_sorted_by(|one, next| encoded(one) < encoded(next))
         {
             return Err(BlockError::EvidenceOrder);
+        }
+        if self
+            .attestations
+            .as_deref()
+            .map_or(Hash::ZERO, QuorumLink::hash)
+            != self.header.attestations
+        {
+            return Err(BlockError::Attestations);
         }
         self.check_parent()
     }

@@ -15,13 +15,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::attestation::QuorumLink;
 use crate::batch::{BatchItem, verify_batch};
-use crate::block::Header;
+use crate::block::{Header, Seal};
 use crate::codec::{Bytes, Canonical, List};
 use crate::finality::FinalityRule;
 use crate::hash::Domain;
 use crate::ids::{BlockId, CertificateHash, GenesisHash};
 use crate::keys::{BadSignature, PublicKey, Signature};
-use crate::numbers::{BlockCount, HashCount, Height, Round, VotingPower};
+use crate::numbers::{BlockCount, Era, HashCount, Height, Round, VotingPower};
 use crate::sign_bytes::SignBytes;
 use crate::validators::{VALIDATOR_COUNT_MAX, Validator, ValidatorIndex, ValidatorSet};
 use crate::vote::{Vote, VoteKind};
@@ -212,6 +212,17 @@ pub enum CertificateError {
     /// The descendants are no chain from the block to the finalized checkpoint.
     #[error("the headers in the certificate do not lead from the block to a finalized checkpoint")]
     BrokenChain,
+    /// The certificate is of another consensus than its block.
+    #[error("the kind of the certificate does not match the seal of the block")]
+    WrongKind,
+    /// The attestations are of another era than a header that they certify.
+    #[error("the attestations are of era {found}, but the block is of era {expected}")]
+    WrongEra {
+        /// Era of the header.
+        expected: Era,
+        /// Era of the link.
+        found: Era,
+    },
     /// Too few descendants have valid work.
     #[error("the block has {found} confirmations with valid work, {needed} are needed")]
     TooFewConfirmations {
@@ -302,8 +313,32 @@ impl Certificate {
         SignBytes::vote(genesis, kind, self.height(), self.round(), value)
     }
 
+    /// Checks that the certificate has the kind and the era of its block. Other signatures would conflict with no
+    /// honest ones.
+    pub fn check_header(&self, header: &Header) -> Result<(), CertificateError> {
+        if matches!(self, Self::Solo { .. } | Self::Quorum { .. }) != (header.seal == Seal::Empty) {
+            return Err(CertificateError::WrongKind);
+        }
+        if let Self::Attested {
+            descendants,
+            quorum,
+            ..
+        } = self
+            && let Some(other) = descendants
+                .iter()
+                .chain([header])
+                .find(|one| one.era != quorum.link.era)
+        {
+            return Err(CertificateError::WrongEra {
+                expected: other.era,
+                found: quorum.link.era,
+            });
+        }
+        Ok(())
+    }
+
     /// Verifies that the block is final by a rule, given `set`, the validators of its height. The
-    /// caller compares height and block id with the expected ones.
+    /// caller compares height and block id with the expected ones, and calls [`Self::check_header`].
     pub fn verify(
         &self,
         genesis: GenesisHash,

@@ -246,6 +246,7 @@ impl ChainProof {
                 height: header.height,
             });
         }
+        self.certificate.check_header(header)?;
         self.certificate.verify(genesis, root.rule, validators)?;
         Ok(height)
     }

@@ -12,7 +12,7 @@ use crate::amount::Amount;
 use crate::codec::List;
 use crate::keys::Address;
 use crate::label::Label;
-use crate::numbers::{Height, ParameterValue, ProposalId, VotingPower};
+use crate::numbers::{Height, ParameterValue, ProposalId, RulesVersion, VotingPower};
 use crate::schema::{self, json_schema_as};
 use crate::staking::Registration;
 use crate::text::{excerpt, json_as_text};
@@ -74,7 +74,7 @@ pub enum ProposalContent {
         /// New value in the smallest unit of the parameter.
         value: ParameterValue,
     },
-    /// Pays tokens from the treasury.
+    /// Pays tokens from the treasury. A consortium without fees issues them, as a quota for state.
     TreasurySpend {
         /// The recipient.
         to: Address,
@@ -121,6 +121,8 @@ pub enum ProposalContent {
         /// Parameters that differ from their defaults.
         parameters: List<ConsensusParameter, CONSENSUS_PARAMETER_COUNT_MAX>,
     },
+    /// Cancels the scheduled change of the consensus.
+    CancelConsensusChange,
 }
 
 /// Maximum number of parameters of a consensus; more than any kind has.
@@ -146,7 +148,7 @@ pub struct ConsensusParameter {
     pub value: ParameterValue,
 }
 
-/// Minimum release of the node, from a height on.
+/// Minimum release of the node and version of the rules, from a height on.
 #[derive(
     Clone,
     Copy,
@@ -165,6 +167,8 @@ pub struct Upgrade {
     pub release: Release,
     /// First height that older releases do not execute.
     pub height: Height,
+    /// Version of the rules: the one in force, or the next.
+    pub rules_version: RulesVersion,
 }
 
 /// Version number of a release, such as `1.4.0`.

@@ -128,10 +128,12 @@ pub enum Domain {
     DatabaseSecret,
     /// The salt, the position and the value of a private column.
     PrivateValue,
+    /// The attestations in a block.
+    QuorumLink,
 }
 
 impl Domain {
-    const ALL: [Self; 50] = [
+    const ALL: [Self; 51] = [
         Self::Address,
         Self::Genesis,
         Self::Parameters,
@@ -182,6 +184,7 @@ impl Domain {
         Self::BlockWork,
         Self::DatabaseSecret,
         Self::PrivateValue,
+        Self::QuorumLink,
     ];
 
     /// Returns the context string for BLAKE3 key derivation.
@@ -234,6 +237,7 @@ impl Domain {
             Self::StorageSeed => "pyralog 2026-12-26 storage seed v1",
             Self::StorageSample => "pyralog 2026-12-26 storage sample v1",
             Self::UnsealedHeader => "pyralog 2026-12-26 unsealed header v1",
+            Self::QuorumLink => "pyralog 2026-12-30 quorum link v1",
             Self::BlockWork => "pyralog 2026-12-26 block work v1",
             Self::DatabaseSecret => "pyralog 2026-12-27 database secret v1",
             Self::PrivateValue => "pyralog 2026-12-27 private value v1",

@@ -63,6 +63,6 @@ pub use label::Label;
 pub use numbers::{
     BlockCount, ByteCount, Compute, DurationMs, Epoch, Era, FailureCode, HashCount, Height,
     LeafCount, LeafIndex, Nonce, NumberError, ParameterValue, ProposalId, RollupAccountId, Round,
-    TimestampMs, VotingPower, WorkNonce,
+    RulesVersion, TimestampMs, VotingPower, WorkNonce,
 };
 pub use sign_bytes::SignBytes;

@@ -69,8 +69,12 @@ number!(
     Epoch(u64)
 );
 number!(
-    /// Number of earlier changes of the validator set or the consensus.
+    /// Number of earlier changes of the validator set, the consensus or the rules.
     Era(u32)
+);
+number!(
+    /// Version of the execution rules.
+    RulesVersion(u32)
 );
 number!(
     /// Expected number of hashes for a proof of work.

@@ -35,6 +35,8 @@ pub(crate) enum Purpose {
     SlotHeader,
     /// A proof of possession of a validator's secret key.
     Possession,
+    /// All fields of a validator in genesis.
+    Gentx,
     /// A consensus key's consent to its registration as a validator.
     Registration,
     /// A validator's confirmation that a node belongs to it.
@@ -58,6 +60,7 @@ impl Purpose {
             Self::Attestation => b"pyralog attestation v1\0",
             Self::SlotHeader => b"pyralog slot header v1\0",
             Self::Possession => b"pyralog validator possession v1\0",
+            Self::Gentx => b"pyralog gentx v1\0",
             Self::Registration => b"pyralog validator registration v1\0",
             Self::NodeOfValidator => b"pyralog node of validator v1\0",
             Self::TreeHead => b"pyralog tree head v1\0",

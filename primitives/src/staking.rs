@@ -135,3 +135,27 @@ fn sign_bytes(
 ) -> SignBytes {
     SignBytes::from_fields(Purpose::Registration, &(genesis, name, key, operator))
 }
+
+/// Fields of a validator in genesis, which its key signs together.
+#[derive(Debug, Clone, Copy, BorshSerialize)]
+pub struct GentxFields<'a> {
+    /// Id of the chain.
+    pub chain_id: &'a str,
+    /// Consensus key.
+    pub key: PublicKey,
+    /// Display name.
+    pub name: &'a str,
+    /// Bonded stake.
+    pub stake: Amount,
+    /// Account that owns the stake; `None` for the address of the key.
+    pub operator: Option<Address>,
+    /// Part of the rewards that the operator keeps.
+    pub commission: BasisPoints,
+}
+
+impl GentxFields<'_> {
+    /// Returns the message that the key signs.
+    pub fn sign_bytes(&self) -> SignBytes {
+        SignBytes::from_fields(Purpose::Gentx, self)
+    }
+}

@@ -5,7 +5,7 @@
 //! which are in the tree, commit to them. Such rows are proved through their journal.
 //!
 //! The chain defines the values of the keys from [`StateKey::Config`] on. Those up to
-//! [`StateKey::Statement`] exist only in networks whose validators change.
+//! [`StateKey::Statement`] exist only in networks whose validators change, except [`StateKey::Economy`].
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -245,6 +245,13 @@ pub enum StateKey {
         /// Table, index and columns.
         key: Key,
     },
+    /// Times of past blocks, by which evidence expires.
+    EvidenceWindow,
+    /// Number of a validator's offences that blocks have recorded without a deposit: an [`OffenceCount`].
+    OffenceCount {
+        /// Address of the validator.
+        validator: Address,
+    },
 }
 
 /// Keys of a shared database from `start` up to `end`, exclusive.
@@ -376,6 +383,8 @@ impl StateKey {
             | Self::ShieldedAction { .. }
             | Self::NoteRoot { .. }
             | Self::Nullifier { .. }
+            | Self::EvidenceWindow
+            | Self::OffenceCount { .. }
             | Self::AppHash => 0,
         }
     }
@@ -569,4 +578,17 @@ pub struct MissedBlocksState {
 
 impl Canonical for MissedBlocksState {
     const ENCODED_BYTES_MAX: usize = 8 + 8;
+}
+
+/// Value of [`StateKey::OffenceCount`].
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize,
+)]
+pub struct OffenceCount {
+    /// Number of offences.
+    pub count: u8,
+}
+
+impl Canonical for OffenceCount {
+    const ENCODED_BYTES_MAX: usize = 1;
 }

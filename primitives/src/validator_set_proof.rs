@@ -192,7 +192,9 @@ pub fn verify_certificate(
     if !is_consistent {
         return Err(ValidatorSetProofError::Mismatch { height });
     }
-    let verified = certificate.verify(genesis, rule, validators);
+    let verified = certificate
+        .check_header(header)
+        .and_then(|()| certificate.verify(genesis, rule, validators));
     verified.map_err(|error| ValidatorSetProofError::Certificate { height, error })
 }
 

@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::attestation::Attestation;
 use crate::codec::{Canonical, required_option};
+use crate::hash::Hash;
 use crate::ids::{BlockId, GenesisHash};
 use crate::keys::{Address, BadSignature, PublicKey, Signature};
-use crate::numbers::{Height, Round};
+use crate::numbers::{Height, Round, TimestampMs};
 use crate::sign_bytes::{Purpose, SignBytes};
 
 /// Kind of a vote.
@@ -113,6 +114,16 @@ impl SignBytes {
         value: VotedValue,
     ) -> Self {
         Self::from_fields(Purpose::Vote, &(genesis, kind, height, round, value))
+    }
+
+    /// Returns the message of the proposer of a slot.
+    pub(crate) fn slot(
+        genesis: GenesisHash,
+        time: TimestampMs,
+        height: Height,
+        header: Hash,
+    ) -> Self {
+        Self::from_fields(Purpose::SlotHeader, &(genesis, time, height, header))
     }
 
     /// Returns the message of a block proposal.
@@ -224,6 +235,49 @@ impl SignedProposal {
     }
 }
 
+/// Signature of a proposer for the block of a slot.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    BorshSerialize,
+    BorshDeserialize,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+#[serde(deny_unknown_fields)]
+pub struct SignedSlot {
+    /// Start of the slot.
+    pub time: TimestampMs,
+    /// Height of the block.
+    pub height: Height,
+    /// Hash of the header with an empty seal.
+    pub header: Hash,
+    /// Address of the proposer.
+    pub validator: Address,
+    /// The proposer's signature.
+    pub signature: Signature,
+}
+
+impl Canonical for SignedSlot {
+    const ENCODED_BYTES_MAX: usize = 8 + 8 + Hash::BYTES + Address::BYTES + Signature::BYTES;
+}
+
+impl SignedSlot {
+    fn verify(&self, genesis: GenesisHash, key: &PublicKey) -> Result<(), BadSignature> {
+        if key.address() != self.validator {
+            return Err(BadSignature { signer: *key });
+        }
+        key.verify(
+            &SignBytes::slot(genesis, self.time, self.height, self.header),
+            &self.signature,
+        )
+    }
+}
+
 /// Self-contained proof that a validator equivocated; anyone can verify it at any time.
 /// New variants are appended at the end.
 #[derive(
@@ -261,6 +315,13 @@ pub enum Evidence {
         /// The other attestation.
         second: Attestation,
     },
+    /// Two different blocks for one slot.
+    DoubleSlot {
+        /// The signature with the smaller encoding.
+        first: SignedSlot,
+        /// The other signature.
+        second: SignedSlot,
+    },
 }
 
 impl Canonical for Evidence {
@@ -268,6 +329,7 @@ impl Canonical for Evidence {
 }
 
 const _: () = {
+    assert!(SignedSlot::ENCODED_BYTES_MAX <= Attestation::ENCODED_BYTES_MAX);
     assert!(Vote::ENCODED_BYTES_MAX <= Attestation::ENCODED_BYTES_MAX);
     assert!(SignedProposal::ENCODED_BYTES_MAX <= Attestation::ENCODED_BYTES_MAX);
 };
@@ -367,6 +429,12 @@ impl Evidence {
         Self::ConflictingAttestations { first, second }
     }
 
+    /// Creates evidence from two blocks for one slot in any order.
+    pub fn double_slot(one: SignedSlot, other: SignedSlot) -> Self {
+        let (first, second) = sort_pair(one, other);
+        Self::DoubleSlot { first, second }
+    }
+
     /// Returns the address of the accused validator.
     pub fn accused(&self) -> Address {
         self.offence().validator
@@ -378,6 +446,12 @@ impl Evidence {
         match self {
             Self::DoubleVote { first, .. } => Offence::of_vote(first),
             Self::DoubleProposal { first, .. } => Offence::of_proposal(first),
+            Self::DoubleSlot { first, second } => Offence {
+                validator: first.validator,
+                height: first.height.min(second.height),
+                round: Round::FIRST,
+                kind: VoteKind::Proposal,
+            },
             Self::ConflictingAttestations { first, second } => Offence {
                 validator: first.validator,
                 height: first.link.target.height.min(second.link.target.height),
@@ -407,6 +481,15 @@ impl Evidence {
                     first,
                     second,
                     is_same_position && content(first) != content(second),
+                )?;
+                first.verify(genesis, key)?;
+                second.verify(genesis, key)?;
+            }
+            Self::DoubleSlot { first, second } => {
+                check_pair(
+                    first,
+                    second,
+                    first.time == second.time && first.header != second.header,
                 )?;
                 first.verify(genesis, key)?;
                 second.verify(genesis, key)?;

@@ -1,6 +1,7 @@
 """Scenarios: our Tendermint drives the kvstore of CometBFT, or a Cosmos SDK application."""
 
 import base64
+import hashlib
 import os
 import shutil
 import signal
@@ -57,8 +58,10 @@ class AppNode(Node):
         return bytes.fromhex(self.cli("query abci", *query)["value"])
 
 
-def start_network(network, nodes):
+def start_network(network, nodes, application):
     network.create_genesis(nodes, empty_block_interval="300ms", timeout_propose="1s", timeout_vote="200ms")
+    with open(network.dir / "net.toml", "a") as document:
+        document.write(f"[application]\n{application}\n")
     for node in nodes:
         node.start(nodes[: node.index])
     check_hashes(network, nodes, "four validators start")
@@ -125,7 +128,7 @@ def kill_and_restart(network, nodes, write, is_written):
 
 def run_kvstore(network):
     nodes = [AppNode(network, index, ["kvstore", "--persist"]) for index in range(VALIDATOR_COUNT)]
-    start_network(network, nodes)
+    start_network(network, nodes, 'name = "kvstore"')
     keys = []
 
     def write(node):
@@ -194,7 +197,7 @@ def run_cosmos(network):
     app_state = cosmos("genesis", STAKE, *(node.public_key.hex() for node in nodes))
     (network.dir / "app_state.json").write_text(app_state)
     (network.dir / "query.bin").write_bytes(field(1, cosmos("address", "bob").strip().encode()) + field(2, b"stake"))
-    start_network(network, nodes)
+    start_network(network, nodes, f'name = "cosmos"\nstate_sha256 = "{hashlib.sha256(app_state.encode()).hexdigest()}"')
     sequence, balance = 0, 0
 
     def sign_send(sequence, amount):
@@ -233,5 +236,5 @@ def reject_other_app_state(network, node):
     file.write_text(file.read_text().replace('"amount":"1000000"', '"amount":"2000000"'))
     node.app.start()
     node.process.start()
-    assert "after block 1 differs" in node.process.wait_for_exit()
+    assert "SHA-256" in node.process.wait_for_exit()
     network.report("a node refuses an application with another genesis state")

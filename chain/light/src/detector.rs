@@ -7,12 +7,13 @@
 //! | the two headers | evidence |
 //! |---|---|
 //! | same height and round | a double vote of each validator that signed both |
-//! | [contradict each other](contradicts) | a light client attack of each trusted signer |
+//! | [contradict each other](contradicts) | a light client attack: the whole certificate |
 //! | neither: valid blocks from different rounds (amnesia) | none: the votes alone do not show who is faulty |
 
 use std::collections::BTreeSet;
 
 use pyralog_primitives::action::Action;
+use pyralog_primitives::codec::List;
 use pyralog_primitives::light_block::LightBlock;
 use pyralog_primitives::light_client_attack::{LightClientAttack, contradicts};
 use pyralog_primitives::vote::{Evidence, Vote};
@@ -100,7 +101,7 @@ fn evidence_against(
     reports
 }
 
-/// Returns the reports of the signers of a forged block. The chain needs only the first of each that it accepts.
+/// Returns the reports of the signers of a forged block.
 fn build_evidence(
     forged: &LightBlock,
     canonical: &LightBlock,
@@ -116,31 +117,28 @@ fn build_evidence(
         {
             let evidence = Box::new(Evidence::double_vote(vote, *other));
             reports.push(Action::ReportEvidence { evidence });
-        } else if contradicts(&canonical.header, &forged.header) {
-            for bonded_height in bonded_heights(&vote, canonical, common) {
-                let evidence = Box::new(LightClientAttack {
-                    vote,
+        }
+    }
+    if contradicts(&canonical.header, &forged.header) {
+        // The first height has the stake that the client has trusted; the second is for the case that its evidence has expired.
+        let heights: BTreeSet<Height> = common
+            .height
+            .next()
+            .into_iter()
+            .chain([canonical.header.height])
+            .collect();
+        reports.extend(heights.into_iter().map(|bonded_height| {
+            Action::ReportLightClientAttack {
+                evidence: Box::new(LightClientAttack {
+                    certificate: forged.certificate.clone(),
+                    validators: List::new(forged.validators.iter().copied().collect())
+                        .expect("a set is within the same bound"),
                     forged: forged.header.clone(),
                     canonical: canonical.header.clone(),
                     bonded_height,
-                });
-                reports.push(Action::ReportLightClientAttack { evidence });
+                }),
             }
-        }
+        }));
     }
     reports
-}
-
-/// Returns the known heights at which a signer was a validator, in ascending order. The first has the stake that the
-/// client has trusted; the second is for the case that evidence of the first has expired.
-fn bonded_heights(vote: &Vote, canonical: &LightBlock, common: &TrustedState) -> BTreeSet<Height> {
-    let trusted = common
-        .next_validators
-        .find(&vote.validator)
-        .and(common.height.next());
-    let latest = canonical
-        .validators
-        .find(&vote.validator)
-        .map(|_| canonical.header.height);
-    trusted.into_iter().chain(latest).collect()
 }

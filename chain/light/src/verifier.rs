@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use pyralog_genesis::{Genesis, MembershipParameters, format_period, format_time};
+use pyralog_genesis::{Genesis, format_period, format_time};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::light_block::LightBlock;
@@ -13,9 +13,6 @@ use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{BlockId, DurationMs, GenesisHash, Height, TimestampMs};
 use serde::{Deserialize, Serialize};
 
-/// Default trusting period of a consortium, whose members have no stake that unbonds: 14 days. Too low:
-/// clients often need a new checkpoint. Too high: the keys of former members must stay secret for longer.
-const MEMBERS_TRUSTING_PERIOD: DurationMs = DurationMs::new(14 * 24 * 3_600_000);
 /// Allowance for the client's clock, besides the drift that validators allow. Too low: clients with a slow
 /// clock reject new headers. Too high: evidence against a forged header is available later.
 const CLIENT_CLOCK_DRIFT: DurationMs = DurationMs::new(10_000);
@@ -167,17 +164,11 @@ pub enum VerifyError {
 }
 
 impl Options {
-    /// Returns the defaults for a network. With staking, the trusting period is two thirds of the unbonding
-    /// time, which leaves a third to report an attack.
+    /// Returns the defaults for a network.
     pub fn for_network(genesis: &Genesis) -> Self {
         let trusting_period = genesis
             .membership()
-            .map(|membership| match &membership.parameters {
-                MembershipParameters::Stake(stake) => {
-                    DurationMs::new(stake.unbonding_time.get() / 3 * 2)
-                }
-                MembershipParameters::Members(_) => MEMBERS_TRUSTING_PERIOD,
-            });
+            .map(|_| genesis.parameters().trusting_period);
         let drift = genesis.parameters().time_drift_max.get() + CLIENT_CLOCK_DRIFT.get();
         Self {
             trusting_period,

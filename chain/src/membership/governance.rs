@@ -18,6 +18,7 @@ use pyralog_primitives::validators::{TOTAL_POWER_MAX, VALIDATOR_COUNT_MAX};
 use pyralog_primitives::zk::{Relation, StatementId};
 use pyralog_primitives::{Address, Amount, ProposalId, VotingPower};
 
+use super::rewards::SUPPLY_MAX;
 use super::state::{
     OpenProposal, OpenProposals, ProposalState, ProposalStatus, TallyResult, ValidatorState,
     ValidatorStatus,
@@ -26,6 +27,7 @@ use super::tally::{TallyOutcome, decide_by_members, decide_by_stake};
 use super::{ActionResult, MembershipExecutor, StateResult, add, subtract};
 use crate::action_error::{ActionError, ActionFailure};
 use crate::config::ChainConfig;
+use crate::consensus_schedule::NOTICE_BLOCKS_MIN;
 use crate::events;
 use crate::overlay::StateReader;
 use crate::statements::StatementIds;
@@ -209,6 +211,8 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         let is_reached = |upgrade: &mut Upgrade| Some(upgrade.height) <= self.height.next();
         if let Some(upgrade) = config.scheduled_upgrade.take_if(is_reached) {
             config.active_upgrade = Some(upgrade);
+            config.upgrade_count = config.upgrade_count.saturating_add(1);
+            config.parameters.rules_version = upgrade.rules_version;
         }
         config.consensus.advance(self.height);
         if config != *self.rules.config {
@@ -254,8 +258,13 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             Change::None => {}
             Change::Config(changed) => *config = *changed,
             Change::Spend { to, amount } => {
+                let has_treasury = self.stake_parameters().is_some();
                 self.update_economy(|economy| {
-                    economy.treasury = subtract(economy.treasury, amount);
+                    if has_treasury {
+                        economy.treasury = subtract(economy.treasury, amount);
+                    } else {
+                        economy.issued = add(economy.issued, amount);
+                    }
                 })?;
                 self.credit(to, amount)?;
             }
@@ -304,18 +313,29 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
                 (config.parameters, config.membership) = (parameters, Some(membership));
             }
             ProposalContent::TreasurySpend { to, amount } => {
-                self.stake_parameters()
-                    .ok_or(ActionError::UnsupportedAction)?;
-                if amount > self.economy()?.treasury {
+                let available = match (
+                    self.stake_parameters(),
+                    config.free_transactions_per_block(),
+                ) {
+                    (Some(_), _) => self.economy()?.treasury,
+                    (None, Some(_)) => subtract(SUPPLY_MAX, self.economy()?.issued.min(SUPPLY_MAX)),
+                    (None, None) => return Err(ActionError::UnsupportedAction.into()),
+                };
+                if amount > available {
                     return Err(ActionError::TreasuryTooLow.into());
                 }
                 return Ok(Change::Spend { to, amount });
             }
             ProposalContent::Upgrade(upgrade) => {
-                if upgrade.height <= self.height {
-                    return Err(ActionError::UpgradeHeightPassed.into());
-                }
+                self.check_upgrade(upgrade, &config)?;
                 config.scheduled_upgrade = Some(upgrade);
+            }
+            ProposalContent::CancelConsensusChange => {
+                config
+                    .consensus
+                    .scheduled
+                    .take()
+                    .ok_or(ActionError::NoConsensusChange)?;
             }
             ProposalContent::CancelUpgrade => {
                 config
@@ -360,6 +380,24 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             }
         }
         Ok(Change::Config(config))
+    }
+
+    fn check_upgrade(&self, upgrade: Upgrade, config: &ChainConfig) -> Result<(), ActionError> {
+        let notice = upgrade.height.get().saturating_sub(self.height.get());
+        if notice == 0 {
+            return Err(ActionError::UpgradeHeightPassed);
+        }
+        if config.consensus.current.kind().has_forks() && notice <= NOTICE_BLOCKS_MIN {
+            return Err(ActionError::UpgradeTooSoon);
+        }
+        match upgrade
+            .rules_version
+            .get()
+            .checked_sub(config.parameters.rules_version.get())
+        {
+            Some(0 | 1) => Ok(()),
+            _ => Err(ActionError::InvalidRulesVersion),
+        }
     }
 
     /// Checks a change of a consortium. Without a power, the member that joins gets that of the

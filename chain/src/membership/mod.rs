@@ -2,7 +2,7 @@
 //!
 //! The rules apply to networks whose genesis has a membership. A block runs them in this order:
 //!
-//! 1. `begin_block` jails for downtime (`slashing.rs`);
+//! 1. the parent certificate or the attestations jail for downtime (`downtime.rs`);
 //! 2. evidence in the block slashes and tombstones (`slashing.rs`);
 //! 3. transactions delegate (`staking.rs`), propose and vote (`governance.rs`);
 //! 4. `end_block` pays tips, completes unbondings (`unbonding.rs`), decides and executes proposals, mints rewards at
@@ -20,6 +20,7 @@
 //!
 //! The rules follow the Cosmos SDK. Decision 39 lists the differences.
 
+mod downtime;
 mod election;
 mod governance;
 mod rewards;
@@ -30,12 +31,12 @@ mod tally;
 mod unbonding;
 
 use pyralog_genesis::{Genesis, Membership, MembershipParameters, StakeParameters};
-use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Address, Amount, DurationMs, Height, TimestampMs};
 
+use election::Fallback;
 pub(crate) use governance::VOTING_COUNT_MAX;
 pub(crate) use state::CANDIDATE_COUNT_MAX;
 pub use state::{
@@ -47,6 +48,7 @@ pub(crate) use unbonding::{SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX};
 
 use crate::action_error::{ActionError, ActionFailure};
 use crate::config::{ChainConfig, ValidatorSets};
+use crate::evidence::EvidenceWindow;
 use crate::fees::expect_within_supply;
 use crate::history;
 use crate::overlay::{Overlay, StateError, StateReader};
@@ -81,18 +83,6 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
         })
     }
 
-    /// Applies the parent certificate of a block. A mined block has no proposer.
-    pub(crate) fn begin_block(
-        &mut self,
-        proposer: Option<Address>,
-        certificate: &Certificate,
-    ) -> StateResult<(), R> {
-        match self.stake_parameters() {
-            Some(parameters) => self.track_downtime(parameters, proposer, certificate),
-            None => Ok(()),
-        }
-    }
-
     /// Pays the tips of a block to the validator that has proposed it.
     pub(crate) fn pay_proposer(&mut self, proposer: Address, tips: Amount) -> StateResult<(), R> {
         match self.stake_parameters() {
@@ -102,8 +92,12 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
         }
     }
 
-    /// Ends a block. `burned_fees` is the total of all blocks.
-    pub(crate) fn end_block(&mut self, burned_fees: Amount, is_mined: bool) -> StateResult<(), R> {
+    /// Ends a block. `burned_fees` is the total of all blocks; a mined block has no `proposer`.
+    pub(crate) fn end_block(
+        &mut self,
+        burned_fees: Amount,
+        proposer: Option<Address>,
+    ) -> StateResult<(), R> {
         let mut is_epoch_end = false;
         if let Some(parameters) = self.stake_parameters() {
             self.sweep_unbondings(parameters)?;
@@ -121,11 +115,16 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
             }
         }
         self.advance_proposals()?;
-        // A new set needs the signatures of the old one, which is absent during a fallback.
-        let has_fallback = self.rules.config.consensus.current.work_rule().is_some();
-        let is_due = !(has_fallback && is_mined)
-            && (is_epoch_end || self.is_election_urgent(has_fallback)?);
-        self.advance_validator_sets(is_due)
+        let elected = match self.track_fallback(proposer)? {
+            Fallback::Lasts => {
+                EvidenceWindow::delay_election(self.state, self.height, is_epoch_end)?;
+                None
+            }
+            Fallback::Absent if !is_epoch_end => self.change_within_epoch()?,
+            Fallback::Absent | Fallback::Ends => self.elect()?,
+        };
+        self.advance_validator_sets(elected);
+        Ok(())
     }
 
     /// Returns the parameters of staking; `None` in a consortium.
@@ -203,12 +202,12 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
         Ok(())
     }
 
-    pub(crate) fn charge_deposit(&mut self, payer: Address, amount: Amount) -> ActionResult<(), R> {
+    fn charge_deposit(&mut self, payer: Address, amount: Amount) -> ActionResult<(), R> {
         self.debit(payer, amount, ActionError::BalanceBelowDeposit)?;
         Ok(self.update_economy(|economy| economy.deposits = add(economy.deposits, amount))?)
     }
 
-    pub(crate) fn refund_deposit(&mut self, payer: Address, amount: Amount) -> StateResult<(), R> {
+    fn refund_deposit(&mut self, payer: Address, amount: Amount) -> StateResult<(), R> {
         self.update_economy(|economy| economy.deposits = subtract(economy.deposits, amount))?;
         self.credit(payer, amount)
     }
@@ -218,9 +217,18 @@ impl<'a, R: StateReader> MembershipExecutor<'a, R> {
     }
 }
 
-/// Adds the initial state of the membership, if the network has one.
+/// Adds the economy, and the initial state of the membership if the network has one.
 pub(crate) fn write_genesis_state(genesis: &Genesis, state: &mut WriteSet) {
     let Some(membership) = genesis.membership() else {
+        let issued =
+            expect_within_supply(Amount::checked_sum(genesis.accounts().values().copied()));
+        state.put(
+            StateKey::Economy,
+            &Economy {
+                issued,
+                ..Economy::default()
+            },
+        );
         return;
     };
     let sets = ValidatorSets::of(genesis);

@@ -16,7 +16,7 @@ use crate::overlay::StateReader;
 
 const YEAR_MS: u128 = 365 * 24 * 3600 * 1000;
 /// Supply at which minting stops, so that all tokens together are a valid voting power.
-const SUPPLY_MAX: Amount = Amount::from_tokens(TOTAL_POWER_MAX.get());
+pub(super) const SUPPLY_MAX: Amount = Amount::from_tokens(TOTAL_POWER_MAX.get());
 
 impl<R: StateReader> MembershipExecutor<'_, R> {
     /// Splits a reward between the operator and the delegators of a validator.
@@ -87,6 +87,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             let power = member.expect("the record is of a member").power.get();
             let total = set.total_power().get();
             let reward = Amount::new(pro_rata(for_validators.get(), power.into(), total.into()));
+            let reward = self.earned_reward(parameters, &record, reward)?;
             self.pay_reward(parameters, record.address(), reward)?;
             rest = subtract(rest, reward);
         }

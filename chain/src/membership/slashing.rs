@@ -1,23 +1,24 @@
-//! Punishes double-signing and downtime.
+//! Punishes double-signing and forged certificates.
 //!
 //! The slash for double-signing grows with the square of the voting power that has double-signed
 //! recently, as in Namada: the fraction is `9 × share²`, from `double_sign_slash_min` to 100%.
-//! Downtime is counted in fixed windows.
 
-use pyralog_genesis::{ConsensusKind, StakeParameters};
-use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::light_client_attack::LightClientAttack;
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::vote::{Evidence, EvidenceError, Offence};
-use pyralog_primitives::{Address, Amount, BasisPoints, BlockCount, PublicKey};
+use pyralog_primitives::{Address, Amount, BasisPoints};
 
 use super::state::{Offender, Offenders, Slash, ValidatorStatus};
-use super::{ActionResult, MembershipExecutor, StateResult, add, pro_rata, subtract};
+use super::{
+    ActionResult, MembershipExecutor, StateResult, ValidatorState, add, pro_rata, subtract,
+};
 use crate::action_error::ActionError;
 use crate::events;
-use crate::evidence::record_offence;
+use crate::evidence::{
+    EvidenceWindow, insert_offence, liable_members, power_share, record_offence, total_power,
+};
 use crate::history;
 use crate::invalid_block::InvalidEvidence;
 use crate::overlay::StateReader;
@@ -28,10 +29,11 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         reporter: Address,
         evidence: &Evidence,
     ) -> ActionResult<Event, R> {
-        let genesis = self.rules.genesis;
-        self.report_offence(reporter, evidence.offence(), |key| {
+        let (genesis, offence) = (self.rules.genesis, evidence.offence());
+        let recorded = record_offence(self.state, self.rules, self.height, offence, |key| {
             evidence.verify(genesis, key)
-        })
+        })?;
+        self.report_offences(reporter, &[(offence, recorded.map_err(ActionError::from)?)])
     }
 
     pub(crate) fn report_attack(
@@ -42,104 +44,148 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         if !history::is_canonical(self.state, &evidence.canonical)? {
             return Err(ActionError::HeaderNotCanonical.into());
         }
-        let genesis = self.rules.genesis;
-        self.report_offence(reporter, evidence.offence(), |key| {
-            evidence.verify(genesis, key)
-        })
+        let members = liable_members(self.state, self.rules, self.height, evidence.bonded_height)?
+            .map_err(ActionError::from)?;
+        let signers = evidence
+            .verify(
+                self.rules.genesis,
+                self.rules.config.consensus.current.finality_rule(),
+            )
+            .map_err(|error| ActionError::from(InvalidEvidence::from(error)))?;
+        let attackers: Vec<_> = members
+            .iter()
+            .filter(|member| signers.contains(&member.key))
+            .copied()
+            .collect();
+        if 3 * total_power(&attackers) <= total_power(&members) {
+            return Err(ActionError::TooFewAttackers.into());
+        }
+        let mut offences = Vec::new();
+        for attacker in &attackers {
+            let offence = evidence.offence(attacker.key.address());
+            if insert_offence(self.state, self.height, offence)? {
+                offences.push((offence, power_share(attacker, &members)));
+            }
+        }
+        self.report_offences(reporter, &offences)
     }
 
-    fn report_offence(
+    /// Punishes new offences, and returns an event that names the first offender.
+    fn report_offences(
         &mut self,
         reporter: Address,
-        offence: Offence,
-        verify: impl FnOnce(&PublicKey) -> Result<(), EvidenceError>,
+        offences: &[(Offence, BasisPoints)],
     ) -> ActionResult<Event, R> {
-        let recorded = record_offence(self.state, self.rules, self.height, offence, verify)?;
-        let power_share = recorded.map_err(|reason| match reason {
-            InvalidEvidence::InvalidProof(EvidenceError::BadSignature(_)) => {
-                ActionError::InvalidEvidenceSignature
-            }
-            InvalidEvidence::InvalidProof(_) => ActionError::EvidenceWithoutConflict,
-            InvalidEvidence::UnknownValidator { .. } => ActionError::AccusedNotValidator,
-            InvalidEvidence::Age { .. } => ActionError::ExpiredEvidence,
-            InvalidEvidence::Repeated => ActionError::DuplicateEvidence,
-        })?;
-        let reward = self.punish_double_sign(offence, power_share, reporter)?;
+        let (first, _) = offences.first().ok_or(ActionError::DuplicateEvidence)?;
+        let reward = self.punish_double_signs(offences, reporter)?;
         Ok(events::validator(
             "report_evidence",
             reporter,
-            offence.validator,
+            first.validator,
             Some(reward),
         ))
     }
 
-    /// Tombstones and slashes the validator of a recorded offence. Returns the reporter's reward.
-    pub(crate) fn punish_double_sign(
+    /// Tombstones and slashes distinct validators for recorded offences, each with its share of the power. Returns the
+    /// reporter's reward.
+    pub(crate) fn punish_double_signs(
         &mut self,
-        offence: Offence,
-        power_share: BasisPoints,
+        offences: &[(Offence, BasisPoints)],
         reporter: Address,
     ) -> StateResult<Amount, R> {
-        let mut record = self.validator(offence.validator)?;
-        if record.status != ValidatorStatus::Removed {
-            self.remove_candidate(&mut record, ValidatorStatus::Tombstoned)?;
+        let mut graver = Vec::new();
+        for (offence, power_share) in offences {
+            graver.extend(self.tombstone(*offence, *power_share)?);
         }
-        let Some(parameters) = self.stake_parameters() else {
-            self.put_validator(&record);
+        let Some(parameters) = self.stake_parameters().filter(|_| !graver.is_empty()) else {
             return Ok(Amount::ZERO);
         };
-        let is_graver = record
-            .slash
-            .is_none_or(|slash| slash.power_share < power_share);
-        let slash = record.slash.get_or_insert(Slash {
-            offence_height: offence.height,
-            power_share,
-            fraction: BasisPoints::ZERO,
-        });
-        // Otherwise a validator could report a late offence to shield stake that left after an
-        // early one.
-        slash.offence_height = slash.offence_height.min(offence.height);
-        slash.power_share = slash.power_share.max(power_share);
-        self.put_validator(&record);
-        self.update_economy(|economy| economy.sweep.is_requested = true)?;
-        if !is_graver {
-            return Ok(Amount::ZERO);
-        }
-
-        let offenders = self.add_offender(Offender {
-            validator: offence.validator,
-            height: self.height,
-            power_share,
-        })?;
+        let offenders: Offenders = self.state.require(StateKey::Offenders)?;
         let share: u128 = offenders.0.iter().map(|one| one.power_share.get()).sum();
         let correlated = BasisPoints::saturating(9 * share * share / BasisPoints::MAX.get());
         let fraction = correlated.max(parameters.double_sign_slash_min);
         let mut slashed = Amount::ZERO;
-        for offender in offenders.0.iter() {
-            slashed = add(slashed, self.raise_slash(offender.validator, fraction)?);
+        // A full list may have dropped some of the new offenders.
+        for validator in offenders
+            .0
+            .iter()
+            .map(|one| one.validator)
+            .chain(graver.iter().map(ValidatorState::address))
+        {
+            slashed = add(slashed, self.raise_slash(validator, fraction)?);
         }
         // The operator can report itself, and so can a thief of its consensus key. So the reward comes from the
         // operator's own loss, never from its delegators, and does not grow with the stake.
-        let shares = self.delegator(record.operator)?.shares(offence.validator);
-        let left = self
-            .validator(offence.validator)?
-            .tokens_from_shares(shares);
-        let own_loss = subtract(record.tokens_from_shares(shares), left);
-        let reward = parameters
-            .reporter_reward
-            .of(own_loss.min(parameters.self_stake_min));
+        let mut reward = Amount::ZERO;
+        for before in graver {
+            let shares = self.delegator(before.operator)?.shares(before.address());
+            let left = self.validator(before.address())?.tokens_from_shares(shares);
+            let own_loss = subtract(before.tokens_from_shares(shares), left);
+            reward = add(
+                reward,
+                parameters
+                    .reporter_reward
+                    .of(own_loss.min(parameters.self_stake_min)),
+            );
+        }
         self.credit(reporter, reward)?;
         self.burn(subtract(slashed, reward))?;
         Ok(reward)
     }
 
-    /// Adds an offender, and returns all that were slashed within the unbonding period.
-    fn add_offender(&mut self, offender: Offender) -> StateResult<Offenders, R> {
+    /// Excludes a validator. Returns its record if the offence is graver than its earlier ones, and so costs stake.
+    fn tombstone(
+        &mut self,
+        offence: Offence,
+        power_share: BasisPoints,
+    ) -> StateResult<Option<ValidatorState>, R> {
+        let mut record = self.validator(offence.validator)?;
+        if !matches!(
+            record.status,
+            ValidatorStatus::Removed | ValidatorStatus::Tombstoned
+        ) {
+            self.remove_candidate(&mut record, ValidatorStatus::Tombstoned)?;
+        }
+        if self.stake_parameters().is_none() {
+            self.put_validator(&record);
+            return Ok(None);
+        }
+        let is_graver = record
+            .slash
+            .is_none_or(|slash| slash.power_share < power_share);
+        // Stake that had left stays liable for as long as an overdue election has kept its power in the set.
+        let offence_height = EvidenceWindow::read(self.state)?
+            .overdue_at(offence.height)
+            .map_or(offence.height, |overdue| overdue.due);
+        let slash = record.slash.get_or_insert(Slash {
+            offence_height,
+            power_share,
+            fraction: BasisPoints::ZERO,
+        });
+        // Otherwise a validator could report a late offence to shield stake that left after an
+        // early one.
+        slash.offence_height = slash.offence_height.min(offence_height);
+        slash.power_share = slash.power_share.max(power_share);
+        self.put_validator(&record);
+        self.update_economy(|economy| economy.sweep.is_requested = true)?;
+        if is_graver {
+            self.add_offender(Offender {
+                validator: offence.validator,
+                height: self.height,
+                power_share,
+            })?;
+        }
+        Ok(is_graver.then_some(record))
+    }
+
+    /// Adds an offender to those that were slashed within the unbonding period.
+    fn add_offender(&mut self, offender: Offender) -> StateResult<(), R> {
         let mut offenders: Offenders = self.state.read(&StateKey::Offenders)?.unwrap_or_default();
         let period = self.rules.config.parameters.unbonding_blocks;
+        let start = EvidenceWindow::read(self.state)?.start;
         offenders
             .0
-            .retain(|one| self.height.since(one.height) <= Some(period));
+            .retain(|one| self.height.since(one.height) <= Some(period) || one.height >= start);
         offenders
             .0
             .retain(|one| one.validator != offender.validator);
@@ -151,7 +197,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         }
         offenders.0.push(offender).expect("the list has room now");
         self.state.put(StateKey::Offenders, &offenders);
-        Ok(offenders)
+        Ok(())
     }
 
     /// Raises the slashed fraction of a tombstoned validator, and returns the tokens that it loses.
@@ -174,69 +220,19 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         self.put_validator(&record);
         Ok(subtract(before, record.stake))
     }
+}
 
-    /// Counts the validators that are missing from the parent certificate, and jails those that
-    /// have missed too much. After a recovery, it jails all that are missing.
-    pub(super) fn track_downtime(
-        &mut self,
-        parameters: &StakeParameters,
-        proposer: Option<Address>,
-        certificate: &Certificate,
-    ) -> StateResult<(), R> {
-        // Under Raft, followers never propose, so a distant one could not prove that it is online.
-        let is_raft =
-            self.rules.config.consensus.at(certificate.height()).kind() == ConsensusKind::Raft;
-        let Some(signers) = certificate.signers().filter(|_| !is_raft) else {
-            return Ok(());
-        };
-        let window_blocks = parameters.downtime_window_blocks.get();
-        let window = self.height.get() / window_blocks;
-        let allowed = pro_rata(
-            window_blocks.into(),
-            parameters.downtime_missed_max.get(),
-            BasisPoints::MAX.get(),
-        );
-        let voters = &self.rules.validators.last;
-        let is_recovery = matches!(certificate, Certificate::Attested { .. })
-            && !voters.is_quorum(signers.power(voters));
-        let absent = voters.indexes().filter(|index| !signers.contains(*index));
-        for member in absent.filter_map(|index| voters.get(index)) {
-            let validator = member.key.address();
-            let mut record = self.validator(validator)?;
-            if Some(validator) == proposer || record.status != ValidatorStatus::Candidate {
-                continue;
+impl From<InvalidEvidence> for ActionError {
+    fn from(reason: InvalidEvidence) -> Self {
+        match reason {
+            InvalidEvidence::InvalidProof(EvidenceError::BadSignature(_)) => {
+                Self::InvalidEvidenceSignature
             }
-            let before = record.missed_at(self.height, parameters).get();
-            (record.window, record.missed) = (window, BlockCount::new(before + 1));
-            // The rotation gives the validator a turn to propose within this many heights.
-            let turn_gap =
-                4 * u128::from(voters.total_power().get()) / u128::from(member.power.get());
-            let is_down = u128::from(record.missed.get()) > allowed.max(turn_gap);
-            if is_down || is_recovery {
-                // The proposer of a recovery can leave out signatures, so those alone cost no stake.
-                let slashed = if is_down {
-                    parameters.downtime_slash.of(record.stake)
-                } else {
-                    Amount::ZERO
-                };
-                record.stake = subtract(record.stake, slashed);
-                record.missed = BlockCount::new(0);
-                self.burn(slashed)?;
-                let until = self.time_after(parameters.jail_duration);
-                self.remove_candidate(&mut record, ValidatorStatus::Jailed { until })?;
-            }
-            self.put_validator(&record);
+            InvalidEvidence::InvalidProof(_) => Self::EvidenceWithoutConflict,
+            InvalidEvidence::UnknownValidator { .. } => Self::AccusedNotValidator,
+            InvalidEvidence::Age { .. } => Self::ExpiredEvidence,
+            InvalidEvidence::Repeated | InvalidEvidence::TooMany => Self::DuplicateEvidence,
         }
-        // A certificate needs only the fastest quorum, so it may always lack a distant validator.
-        // Proposing a block proves that the validator is online.
-        let record = proposer
-            .map(|proposer| self.validator(proposer))
-            .transpose()?;
-        if let Some(mut record) = record.filter(|record| record.missed.get() > 0) {
-            record.missed = BlockCount::new(0);
-            self.put_validator(&record);
-        }
-        Ok(())
     }
 }
 

@@ -113,7 +113,6 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         }
         record.commission = commission;
         self.debit(sender, amount, ActionError::BalanceTooLow)?;
-        self.charge_deposit(sender, parameters.state_deposit)?;
         self.add_candidate(&mut record)?;
         self.put_validator(&record);
         self.bond(sender, record.address(), amount).map(drop)

@@ -2,6 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_genesis::StakeParameters;
+use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::governance::{ProposalContent, Title, VoteOption};
 use pyralog_primitives::staking::Moniker;
@@ -48,7 +49,7 @@ state_values! {
     Candidates: 4 + CANDIDATE_COUNT_MAX * 40,
     DelegatorState: 8 + DELEGATION_COUNT_MAX * (52 + 96),
     QueuePosition: 20,
-    Economy: 160,
+    Economy: 256,
     Offenders: 4 + VALIDATOR_COUNT_MAX * 30,
     OpenProposals: 12 + OPEN_COUNT_MAX * 40,
     ProposalState: 1024 + KEY_BYTES_MAX,
@@ -83,8 +84,12 @@ pub struct ValidatorState {
     pub rewards: Amount,
     /// Number of the downtime window of `missed`.
     pub window: u64,
-    /// Blocks that it missed in this window, since it last proposed one.
+    /// Blocks that it missed in this window, since it last proposed one with its own vote.
     pub missed: BlockCount,
+    /// Number of the epoch of `unattested`.
+    pub epoch: u64,
+    /// Blocks of this epoch whose attestations lack it.
+    pub unattested: BlockCount,
     /// Punishment for double-signing.
     pub slash: Option<Slash>,
 }
@@ -104,6 +109,8 @@ impl ValidatorState {
             rewards: Amount::ZERO,
             window: 0,
             missed: BlockCount::new(0),
+            epoch: 0,
+            unattested: BlockCount::new(0),
             slash: None,
         }
     }
@@ -133,6 +140,15 @@ impl ValidatorState {
             self.missed
         } else {
             BlockCount::new(0)
+        }
+    }
+
+    /// Returns the blocks of an epoch whose attestations lack it.
+    pub(super) fn unattested_in(&self, epoch: u64) -> u64 {
+        if self.epoch == epoch {
+            self.unattested.get()
+        } else {
+            0
         }
     }
 
@@ -174,6 +190,10 @@ pub enum ValidatorStatus {
 }
 
 impl ValidatorStatus {
+    pub(super) const fn is_punished(self) -> bool {
+        matches!(self, Self::Jailed { .. } | Self::Tombstoned)
+    }
+
     /// Returns the name, as in JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -321,9 +341,7 @@ pub struct QueuePosition {
 }
 
 /// Totals of a network, and the ends of its unbonding queue.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize,
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize, Serialize)]
 pub struct Economy {
     /// Tokens of genesis, and all that were minted since.
     pub issued: Amount,
@@ -344,6 +362,10 @@ pub struct Economy {
     pub queue_tail: u64,
     /// Progress of applying slashes to the queue.
     pub sweep: Sweep,
+    /// First height at which punished validators may leave the set within an epoch again.
+    pub next_removal: Height,
+    /// During a fallback to mining, the validators that have proposed since the last mined block.
+    pub resumed: Option<Signers>,
 }
 
 /// Pass over the unbonding queue that applies new slashes.

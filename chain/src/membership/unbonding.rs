@@ -11,6 +11,7 @@ use pyralog_primitives::{Address, Amount, BasisPoints, Height};
 use super::state::{QueuePosition, Sweep, Unbonding, UnbondingTarget};
 use super::{ActionResult, MembershipExecutor, StateResult, subtract};
 use crate::action_error::ActionError;
+use crate::evidence::EvidenceWindow;
 use crate::overlay::{StateError, StateReader};
 
 /// Maximum number of unbondings that a block completes. Too low: payouts are late after a rush.
@@ -142,6 +143,11 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         for index in (economy.queue_head..economy.queue_tail).take(UNBONDINGS_PER_BLOCK_MAX) {
             let (delegator, mut entry) = self.queue_entry(index)?;
             if self.height < entry.completion_height || self.time < entry.completion_time {
+                break;
+            }
+            let window = EvidenceWindow::read(self.state)?;
+            if entry.bonded_until >= window.start || window.overdue_at(entry.bonded_until).is_some()
+            {
                 break;
             }
             self.slash_entry(parameters, delegator, &mut entry)?;

@@ -57,12 +57,7 @@ impl Mempool {
         tip: &NewTip<'_>,
         accounts: &A,
     ) -> Result<Vec<RemovedTransaction>, A::Error> {
-        let read = self.read_touched(tip, accounts)?;
-        self.past.evict_expired(now);
-        let mut left = self.apply_tip(tip, read);
-        left.extend(self.trim().iter().map(Victim::to_removed));
-        self.past.record(now, &left);
-        Ok(left)
+        Ok(self.on_reorg(now, tip, Vec::new(), accounts)?.removed)
     }
 
     /// Updates the pool to another branch. Transactions of abandoned blocks are added

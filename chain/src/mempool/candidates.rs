@@ -12,7 +12,10 @@ use pyralog_primitives::Amount;
 use super::index::{HeadKey, QueueWithLimit};
 use super::pool::Mempool;
 use super::pool_transaction::PoolTransaction;
+use super::priority::CostUnits;
 use super::queue::{Entry, Queue};
+use crate::fees::Usage;
+use crate::selection::PendingTransactions;
 
 /// Iterator over transactions for a block. See [`Mempool::candidates`].
 #[derive(Debug)]
@@ -35,6 +38,65 @@ impl Mempool {
             followers: BinaryHeap::new(),
             base_fee,
         }
+    }
+
+    /// Returns the candidates in the order in which the next block tries them.
+    pub fn block_candidates(&mut self, base_fee: Amount) -> PendingTransactions {
+        self.indexes.set_base_fee(base_fee);
+        let large = self.large_candidate().cloned();
+        let first = large.as_ref().map(PoolTransaction::id);
+        let others = self
+            .candidates(base_fee)
+            .filter(|one| Some(one.id()) != first);
+        large.iter().chain(others).collect()
+    }
+
+    /// Returns the best candidate that claims over half of a block, if its tip exceeds those of all senders before it.
+    ///
+    /// A small transaction with a higher priority would otherwise keep it out of a nearly empty block, and the base fee
+    /// would not rise. That censors it, or lets its sender hold the pool with a tip that it never pays. Only even
+    /// heights prefer it, so that it cannot keep the small ones out in turn.
+    fn large_candidate(&self) -> Option<&PoolTransaction> {
+        if !self.next_height().get().is_multiple_of(2) {
+            return None;
+        }
+        let capacity = Usage::block_capacity(&self.rules.parameters);
+        let mut tips_before = 0_u128;
+        for &(queue, _) in self.indexes.includable_heads().values() {
+            let head = &self.queues[queue].entries()[0].transaction;
+            let tip = head.body().tip.get();
+            if head.bytes().get() > capacity.bytes.get() / 2
+                || head.body().compute_max.get() > capacity.compute.get() / 2
+            {
+                return (tip > tips_before).then_some(head);
+            }
+            tips_before = tips_before.saturating_add(tip);
+        }
+        None
+    }
+
+    /// Returns a tip per byte and per unit of compute that reaches the next block: zero unless the candidates exceed it.
+    pub fn suggested_tip(&mut self) -> Amount {
+        // Without fees, balances are quotas, and the rate limit shares the block.
+        if self.rate_limit.is_some() {
+            return Amount::ZERO;
+        }
+        let (base_fee, capacity, mut used) = (
+            self.base_fee(),
+            Usage::block_capacity(&self.rules.parameters),
+            Usage::default(),
+        );
+        let mut last_fitting = None;
+        for one in self.candidates(base_fee) {
+            used = used.plus(one.bytes(), one.body().compute_max);
+            if used.bytes > capacity.bytes || used.compute > capacity.compute {
+                return last_fitting
+                    .unwrap_or(one.priority())
+                    .tip_above(CostUnits::ONE);
+            }
+            last_fitting = Some(one.priority());
+        }
+        Amount::ZERO
     }
 
     /// Returns the candidates that were none at an earlier, higher base fee.

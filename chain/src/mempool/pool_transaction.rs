@@ -124,6 +124,7 @@ impl PoolTransaction {
         // Parts that take more memory than their encoding count as further actions.
         let parts = |action: &Action| match action {
             Action::Governance(GovernanceAction::SubmitProposal { .. })
+            | Action::ReportLightClientAttack { .. }
             | Action::Shielded(_)
             | Action::Auction { .. } => 3,
             Action::Rollup { action, .. } => match &**action {

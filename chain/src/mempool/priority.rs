@@ -79,6 +79,8 @@ pub fn work_puzzle(body: &TransactionBody, effort: u8) -> Result<Puzzle, TargetE
 pub(super) struct CostUnits(u128);
 
 impl CostUnits {
+    pub(super) const ONE: Self = Self(1);
+
     /// Returns the cost units of a transaction. They are never zero, because a
     /// transaction has bytes.
     pub(super) fn of(bytes: ByteCount, compute_max: Compute) -> Self {

@@ -112,6 +112,36 @@ impl Mempool {
             }
             _ => self.shielded.invalidated_by(writes),
         };
+        self.evict_shielded(now, victims)
+    }
+
+    /// Checks all shielded transactions again. Call it after [`Self::on_reorg`], which may have undone their anchors.
+    pub fn recheck_shielded<A: Accounts>(
+        &mut self,
+        now: TimestampMs,
+        chain: &A,
+    ) -> Result<Vec<RemovedTransaction>, A::Error> {
+        let mut victims = Vec::new();
+        for &(_, (sender, nonce)) in &self.shielded.by_value_out {
+            let entry = self
+                .queues
+                .get(&sender)
+                .and_then(|queue| queue.get(nonce))
+                .expect("the index has only pending transactions");
+            victims.extend(
+                check_state(entry.transaction.body(), chain)?
+                    .err()
+                    .map(|invalid| ((sender, nonce), invalid)),
+            );
+        }
+        Ok(self.evict_shielded(now, victims))
+    }
+
+    fn evict_shielded(
+        &mut self,
+        now: TimestampMs,
+        victims: Vec<(Slot, InvalidShielded)>,
+    ) -> Vec<RemovedTransaction> {
         let removed = victims
             .into_iter()
             .filter_map(|((sender, nonce), invalid)| {

@@ -144,6 +144,9 @@ pub enum EvictionReason {
     /// `PrepareProposal` of the ABCI application has dropped the transaction.
     #[error("the ABCI application has left the transaction out of its proposal")]
     NotProposed,
+    /// The ABCI application wants more gas for the transaction than a block has.
+    #[error("the transaction needs more gas than block_gas_max of the genesis document")]
+    GasAboveBlock,
 }
 
 impl EvictionReason {
@@ -157,6 +160,7 @@ impl EvictionReason {
             Self::NonceTooLow { .. } => "nonce_too_low",
             Self::Shielded(invalid) => invalid.reason(),
             Self::Application { .. } => "application_rejected",
+            Self::GasAboveBlock => "gas_above_block",
             Self::NotProposed => "application_dropped",
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_chain::auction::AuctionState;
+use pyralog_chain::membership::Economy;
 use pyralog_chain::rollup::RollupState;
 use pyralog_chain::{ActionError, Application, Ledger, Proposal, transaction_compute};
 use pyralog_genesis::{Genesis, Parameters};
@@ -15,7 +16,9 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Amount, ByteCount, TimestampMs};
 
-use crate::fixtures::{MemoryStore, address, body, certify, draft, genesis, key, new_ledger};
+use crate::fixtures::{
+    MemoryStore, address, body, certify, draft, genesis, key, new_ledger, record,
+};
 
 const ACCOUNT_COUNT: u8 = 8;
 pub(crate) const BALANCE: Amount = Amount::from_tokens(10_000_000_000);
@@ -60,17 +63,25 @@ impl ActionChain {
             .finalize_block(&proposal.id, certificate)
             .unwrap();
         let gain = self.gain(sender);
+        record(&self.genesis, &batch);
+        let deposits = self.deposits();
         self.store.write(&batch.write_set);
         self.ledger.commit(height);
         self.time = TimestampMs::new(self.time.get() + 1);
         assert_eq!(self.supply(), BALANCE.get() * u128::from(ACCOUNT_COUNT));
         let receipt = &batch.receipts[0];
         assert_eq!(receipt.compute_used, compute);
-        *self.fees.entry(sender).or_default() += receipt.fee_paid.get();
+        let paid = self.fees.get(&sender).unwrap_or(&0) + receipt.fee_paid.get() + self.deposits()
+            - deposits;
+        self.fees.insert(sender, paid);
         let Outcome::Failed { code, .. } = receipt.outcome else {
             return Ok(());
         };
-        assert_eq!((batch.write_set.count(), self.gain(sender)), (2, gain));
+        let written = batch
+            .write_set
+            .iter()
+            .filter(|(key, _)| **key != StateKey::EvidenceWindow);
+        assert_eq!((written.count(), self.gain(sender)), (2, gain));
         Err(ActionError::from_code(code).unwrap())
     }
 
@@ -121,7 +132,7 @@ impl ActionChain {
         self.get(key).map(|value| T::decode(&value).unwrap())
     }
 
-    /// Returns the units that an account has gained since genesis, not counting transaction fees.
+    /// Returns the units that an account has gained since genesis, not counting fees and deposits.
     pub(crate) fn gain(&self, number: u8) -> i128 {
         let fees = self.fees.get(&number).copied().unwrap_or_default();
         (self.account(number).balance.get() + fees).cast_signed() - BALANCE.get().cast_signed()
@@ -134,11 +145,19 @@ impl ActionChain {
         .unwrap()
     }
 
+    fn deposits(&self) -> u128 {
+        self.read::<Economy>(&StateKey::Economy)
+            .unwrap()
+            .deposits
+            .get()
+    }
+
     fn supply(&self) -> u128 {
         let state = self.store.0.borrow();
         let amounts = state.iter().map(|(key, value)| match key {
             StateKey::Chain => ChainState::decode(value).unwrap().burned,
             StateKey::Account { .. } => AccountState::decode(value).unwrap().balance,
+            StateKey::Economy => Economy::decode(value).unwrap().deposits,
             StateKey::Rollup { .. } => RollupState::decode(value).unwrap().balance,
             StateKey::Auction { .. } => AuctionState::decode(value).unwrap().balance,
             _ => Amount::ZERO,

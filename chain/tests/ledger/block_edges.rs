@@ -13,8 +13,8 @@ use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::{OffenceState, StateKey};
 use pyralog_primitives::vote::{Evidence, Vote, VoteKind};
 use pyralog_primitives::{
-    Amount, BlockCount, BlockId, ByteCount, GenesisHash, Hash, Height, ParametersHash, Round,
-    SignBytes, Signature, StateRoot, TimestampMs,
+    Amount, BlockCount, BlockId, ByteCount, DurationMs, GenesisHash, Hash, Height, ParametersHash,
+    Round, SignBytes, Signature, StateRoot, TimestampMs,
 };
 
 use crate::fixtures::{
@@ -247,7 +247,7 @@ fn proposer_includes_each_offence_once_up_to_limit() {
         .iter()
         .map(|evidence| evidence.offence().height)
         .collect();
-    assert_eq!((block.evidence.len(), heights.len()), (64, 64));
+    assert_eq!((block.evidence.len(), heights.len()), (16, 16));
     let (mut other, _) = new_ledger(&genesis, AMPLE_MEMORY);
     assert!(matches!(
         other.process_proposal(Arc::clone(&block), &|_| false),
@@ -415,13 +415,25 @@ fn double_vote_for(genesis: &Genesis, height: u64, value: [u8; 32]) -> Evidence 
 #[test]
 fn offence_counts_once_and_until_it_expires() {
     let parameters = Parameters {
+        trusting_period: DurationMs::new(1000),
         evidence_age_blocks_max: BlockCount::new(100),
         ..Parameters::default()
     };
     let genesis = three_account_genesis(parameters);
     let (mut ledger, memory) = new_ledger(&genesis, AMPLE_MEMORY);
-    for _ in 0..102 {
-        commit_next_block(&genesis, &mut ledger, &memory, vec![]);
+    for second in 1..=102 {
+        let (parent, height) = (ledger.info().block, ledger.info().height);
+        let mut frame = draft(&genesis, parent, height);
+        frame.time = TimestampMs::new(genesis.time().get() + 1000 * second);
+        let id = ledger
+            .prepare_proposal(&parent, frame, &mut std::iter::empty())
+            .unwrap()
+            .id;
+        let batch = ledger
+            .finalize_block(&id, certify(&genesis, Height::new(second), id))
+            .unwrap();
+        memory.write(&batch.write_set);
+        ledger.commit(Height::new(second));
     }
     // The next block has height 103.
     let mut include = |evidence: Vec<Evidence>| {

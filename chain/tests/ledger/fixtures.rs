@@ -11,16 +11,17 @@ use pyralog_genesis::{
     ValidatorName,
 };
 use pyralog_primitives::action::Action;
-use pyralog_primitives::block::Seal;
+use pyralog_primitives::block::{Block, Seal, receipts_root};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{List, Version};
+use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{
     Address, Amount, BlockId, ByteCount, Compute, DurationMs, Height, Nonce, Round, SecretKey,
-    SignBytes, Signature, TimestampMs,
+    SignBytes, Signature, StateRoot, TimestampMs,
 };
 use pyralog_tree::StateTree;
 
@@ -81,6 +82,7 @@ pub(crate) fn genesis_with(
         accounts: (1..=count).map(account).collect(),
         validators,
         bootstrap: Vec::new(),
+        application: None,
     };
     Genesis::new(parts).unwrap()
 }
@@ -153,6 +155,7 @@ pub(crate) fn draft(genesis: &Genesis, parent: BlockId, height: Height) -> Block
         proposer: address(200),
         parent_certificate: certificate,
         evidence: Vec::new(),
+        attestations: None,
     }
 }
 
@@ -201,7 +204,52 @@ pub(crate) fn commit_next_block(
     let height = proposal.block.header.height;
     let certificate = certify(genesis, height, proposal.id);
     let batch = ledger.finalize_block(&proposal.id, certificate).unwrap();
+    record(genesis, &batch);
     memory.write(&batch.write_set);
     ledger.commit(height);
     batch
+}
+
+/// Block of a recorded chain, with the roots of the state and of the receipts after it.
+pub(crate) type RecordedBlock = (Block, Certificate, StateRoot, MerkleRoot);
+
+/// Appends a block to the recording that is named after the running test, if the directory `PYRALOG_RECORD_CHAINS` has
+/// one. See `replay.rs`.
+#[expect(clippy::disallowed_methods, reason = "only a test reads it")]
+pub(crate) fn record(genesis: &Genesis, batch: &CommitBatch) {
+    let Ok(dir) = std::env::var("PYRALOG_RECORD_CHAINS") else {
+        return;
+    };
+    let path = format!(
+        "{dir}/{}.chain",
+        std::thread::current()
+            .name()
+            .unwrap()
+            .rsplit("::")
+            .next()
+            .unwrap()
+    );
+    let Ok(mut bytes) = std::fs::read(&path) else {
+        return;
+    };
+    if batch.block.header.height == Height::FIRST {
+        bytes = borsh::to_vec(genesis).unwrap();
+    }
+    let block: RecordedBlock = (
+        Block::clone(&batch.block),
+        batch.certificate.clone(),
+        batch.state_root,
+        receipts_root(&batch.receipts),
+    );
+    bytes.extend(borsh::to_vec(&block).unwrap());
+    std::fs::write(path, bytes).unwrap();
+}
+
+/// Returns parameters under which a balance changes only by amounts and fees.
+pub(crate) fn without_deposits(parameters: Parameters) -> Parameters {
+    Parameters {
+        state_deposit: Amount::ZERO,
+        state_byte_deposit: Amount::ZERO,
+        ..parameters
+    }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use pyralog_chain::ActionError;
+use pyralog_chain::membership::Economy;
+use pyralog_chain::{ActionError, EvidenceWindow};
 use pyralog_genesis::{Genesis, Parameters};
 use pyralog_primitives::action::{Action, Writers};
 use pyralog_primitives::codec::Canonical;
@@ -27,6 +28,9 @@ pub(crate) struct Model {
     journals: BTreeMap<String, Journal>,
     notarized: BTreeMap<Hash, (Address, u64, u64)>,
     base_fee: u128,
+    window: EvidenceWindow,
+    issued: u128,
+    deposits: u128,
     burned: u128,
 }
 
@@ -36,6 +40,7 @@ struct Journal {
     owner: Address,
     writers: Writers,
     entries: Vec<Rc<[u8]>>,
+    node_count: usize,
     peaks: Peaks,
 }
 
@@ -57,15 +62,23 @@ impl Model {
             notarized: BTreeMap::new(),
             base_fee: parameters.base_fee_initial.get(),
             burned: 0,
+            issued: genesis
+                .accounts()
+                .values()
+                .map(|balance| balance.get())
+                .sum(),
+            deposits: 0,
+            window: EvidenceWindow::default(),
         }
     }
 
-    /// Returns the sum of balances and burned fees.
+    /// Returns the sum of balances, deposits and burned fees.
     pub(crate) fn supply(&self) -> u128 {
         self.accounts
             .values()
             .map(|(balance, _)| balance)
             .sum::<u128>()
+            + self.deposits
             + self.burned
     }
 
@@ -78,6 +91,12 @@ impl Model {
     ) -> Vec<Option<TransactionResult>> {
         self.height += 1;
         self.time = time.max(self.time + 1);
+        sample(
+            &mut self.window,
+            self.height,
+            self.time,
+            self.parameters.trusting_period.get() / 2 * 3,
+        );
         let (mut bytes, mut compute, mut tips) = (0, 0, 0);
         let mut done = Vec::new();
         let bytes_max = self.parameters.block_bytes_max.get() - 40 * 1024;
@@ -129,8 +148,9 @@ impl Model {
 
     fn execute_transaction(&mut self, body: &TransactionBody, length: u64) -> TransactionResult {
         let sender = body.sender.address();
-        // Only transactions with several actions need a rollback.
-        let before = (body.actions.len() > 1).then(|| self.clone());
+        // A single action changes nothing if it fails, unless for its deposit.
+        let is_poor = self.account(sender).0 < body.fee_max.get() + 10 * Amount::UNITS_PER_TOKEN;
+        let before = (body.actions.len() > 1 || is_poor).then(|| self.clone());
         // The reserved fee cannot be spent.
         self.accounts.get_mut(&sender).unwrap().0 -= body.fee_max.get();
         let mut compute = 2000;
@@ -143,7 +163,9 @@ impl Model {
                 Err(ActionError::ComputeExceeded)
             } else {
                 compute = needed;
+                let price = self.price();
                 self.execute_action(sender, action)
+                    .and_then(|()| self.settle(sender, price))
             };
             if let Err(error) = result {
                 failure = Some((u16::try_from(number).unwrap(), error));
@@ -163,15 +185,50 @@ impl Model {
         (fee, compute, failure)
     }
 
+    /// Returns the deposit for the whole state.
+    fn price(&self) -> u128 {
+        let mut sizes = vec![24; self.accounts.len()];
+        sizes.extend(self.owners.keys().map(|name| name.len() + 20));
+        sizes.extend(
+            self.entries
+                .iter()
+                .map(|((name, key), value)| name.len() + key.len() + value.len()),
+        );
+        sizes.extend(vec![36; self.notarized.len()]);
+        for (name, journal) in &self.journals {
+            let writers = if matches!(journal.writers, Writers::Keeper(_)) {
+                21
+            } else {
+                1
+            };
+            sizes.push(name.len() + 20 + writers + borsh::object_length(&journal.peaks).unwrap());
+            sizes.extend(journal.entries.iter().map(|entry| name.len() + entry.len()));
+            sizes.extend(vec![name.len() + 32; journal.node_count]);
+        }
+        sizes.len() as u128 * self.parameters.state_deposit.get()
+            + sizes.iter().sum::<usize>() as u128 * self.parameters.state_byte_deposit.get()
+    }
+
+    fn settle(&mut self, sender: Address, before: u128) -> Result<(), ActionError> {
+        let after = self.price();
+        let balance = &mut self.accounts.get_mut(&sender).unwrap().0;
+        *balance = (*balance + before)
+            .checked_sub(after)
+            .ok_or(ActionError::BalanceBelowDeposit)?;
+        self.deposits = self.deposits + after - before;
+        Ok(())
+    }
+
     fn execute_action(&mut self, sender: Address, action: &Action) -> Result<(), ActionError> {
         match action {
             Action::Transfer { to, amount } => {
-                let balance = self.account(sender).0;
-                if amount.get() > balance {
+                if amount.get() > self.account(sender).0 {
                     return Err(ActionError::BalanceTooLow);
                 }
                 self.accounts.entry(sender).or_default().0 -= amount.get();
-                self.accounts.entry(*to).or_default().0 += amount.get();
+                if amount.get() > 0 {
+                    self.accounts.entry(*to).or_default().0 += amount.get();
+                }
             }
             Action::Put {
                 namespace,
@@ -202,6 +259,7 @@ impl Model {
                     writers: *writers,
                     entries: Vec::new(),
                     peaks: Peaks::default(),
+                    node_count: 0,
                 };
                 self.journals.insert(name, journal);
             }
@@ -216,7 +274,7 @@ impl Model {
                     _ => {}
                 }
                 journal.entries.push(Rc::from(&entry[..]));
-                journal.peaks.append(entry).unwrap();
+                journal.node_count += journal.peaks.append(entry).unwrap().len();
             }
             Action::Extend { journal, entries } => {
                 let journal = self.journals.get_mut(journal.as_str());
@@ -276,6 +334,15 @@ impl Model {
             burned: Amount::new(self.burned),
         };
         put(StateKey::Chain, chain.encode());
+        let economy = Economy {
+            issued: Amount::new(self.issued),
+            deposits: Amount::new(self.deposits),
+            ..Economy::default()
+        };
+        put(StateKey::Economy, economy.encode());
+        if !self.window.samples.is_empty() {
+            put(StateKey::EvidenceWindow, self.window.encode());
+        }
         for (address, (balance, nonce)) in &self.accounts {
             let account = AccountState {
                 balance: Amount::new(*balance),
@@ -362,5 +429,28 @@ fn cost(action: &Action) -> u64 {
         | Action::ReportLightClientAttack { .. }
         | Action::Sql { .. }
         | Action::Abci { .. } => unreachable!("the model has no proofs"),
+    }
+}
+
+/// Moves the evidence window at the start of a block.
+pub(crate) fn sample(window: &mut EvidenceWindow, height: u64, time: u64, period: u64) {
+    if !height.is_multiple_of(16) {
+        return;
+    }
+    let old = window
+        .samples
+        .iter()
+        .rfind(|(_, then)| then.get() + period <= time);
+    window.start = old.map_or(window.start, |(height, _)| *height);
+    window.samples.retain(|(height, _)| *height > window.start);
+    if window
+        .samples
+        .iter()
+        .all(|(_, then)| then.get() + period / 256 < time)
+    {
+        window
+            .samples
+            .push((Height::new(height), TimestampMs::new(time)))
+            .unwrap();
     }
 }

@@ -88,6 +88,7 @@ pub(crate) fn draft(parent_certificate: Option<Certificate>) -> BlockDraft {
         proposer: voter(0),
         parent_certificate,
         evidence: Vec::new(),
+        attestations: None,
     }
 }
 

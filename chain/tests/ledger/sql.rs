@@ -8,7 +8,7 @@ use pyralog_genesis::{
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::{Amount, ByteCount, Compute, SignBytes, TimestampMs};
+use pyralog_primitives::{Amount, ByteCount, Compute, TimestampMs};
 use pyralog_sql::shared::{SchemaChanges, build_create};
 
 use crate::fixtures::{address, body, certify, draft, key, new_ledger, validator};
@@ -40,15 +40,15 @@ fn create(
             })
         }),
         accounts: vec![account(OPERATOR), account(STRANGER)],
-        validators: vec![GenesisValidator {
-            operator: membership.map(|_| address(OPERATOR)),
-            possession: key(200).sign(&SignBytes::proof_of_possession(
-                chain_id,
-                &key(200).public_key(),
-            )),
-            ..validator(200, 1_000)
-        }],
+        validators: vec![
+            GenesisValidator {
+                operator: membership.map(|_| address(OPERATOR)),
+                ..validator(200, 1_000)
+            }
+            .signed(chain_id, &key(200)),
+        ],
         bootstrap: Vec::new(),
+        application: None,
     })
     .unwrap();
     let command = build_create(SchemaChanges::ByVote, address(sender), &[]).encode();

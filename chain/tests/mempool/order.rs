@@ -2,14 +2,16 @@
 
 use pyralog_chain::ChainConfig;
 use pyralog_chain::ConsensusSchedule;
-use pyralog_chain::mempool::{PoolTransaction, Standing, work_puzzle};
+use pyralog_chain::TransactionSource;
+use pyralog_chain::mempool::{Limits, Mempool, PoolTransaction, Standing, work_puzzle};
 use pyralog_genesis::{Consensus, ConsensusKind};
 use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
-use pyralog_primitives::{Amount, Nonce, WorkNonce};
+use pyralog_primitives::{Amount, Height, Nonce, WorkNonce};
 use pyralog_work::{Progress, Search, StepCount};
 
 use crate::fixtures::{
-    BASE_FEE, MemoryAccounts, address, candidates, draft, must_admit, pool, small_pool, standing,
+    BASE_FEE, MemoryAccounts, address, candidates, draft, must_admit, pool, rules, small_pool,
+    standing,
 };
 
 fn ids(all: &[PoolTransaction]) -> Vec<pyralog_primitives::TransactionId> {
@@ -141,6 +143,8 @@ fn sender_beyond_the_rate_limit_leaves_the_block_to_others() {
         ..MembersParameters::default()
     };
     pool.set_config(&ChainConfig {
+        upgrade_count: 0,
+        has_application: false,
         parameters: Parameters::default(),
         membership: Some(Membership::new(MembershipParameters::Members(parameters))),
         scheduled_upgrade: None,
@@ -152,4 +156,28 @@ fn sender_beyond_the_rate_limit_leaves_the_block_to_others() {
     let other = must_admit(&mut pool, &ledger, draft(2, 0).tip(1_000));
     let order = candidates(&mut pool, BASE_FEE);
     assert_eq!(ids(&order), ids(&[first, second, other]));
+}
+
+#[test]
+fn small_transactions_keep_a_large_one_out_only_by_paying_more_in_total() {
+    let large = draft(0, 0)
+        .compute(50_000_000)
+        .tip(50_000)
+        .fee_max(10_000_000_000);
+    for (height, small_count, is_first) in [(11, 49, true), (11, 50, false), (12, 1, false)] {
+        let mut pool =
+            Mempool::new(rules(), Limits::default(), Height::new(height), BASE_FEE).unwrap();
+        for one in (1..=small_count)
+            .map(|sender| draft(sender, 0))
+            .chain([large.clone()])
+        {
+            must_admit(&mut pool, &MemoryAccounts::funded(51, 0), one);
+        }
+        let mut pending = pool.block_candidates(BASE_FEE);
+        let order: Vec<_> = std::iter::from_fn(|| pending.next_candidate(&|_, _| true)).collect();
+        assert_eq!(
+            (order.len() as u64, order[0].body == large.body),
+            (small_count + 1, is_first)
+        );
+    }
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::governance::{Release, Title, VoteOption};
-use pyralog_primitives::{Amount, Height, ProposalId, VotingPower};
+use pyralog_primitives::{Amount, Height, ProposalId, RulesVersion, VotingPower};
 
 use super::{SendOptions, enum_parser};
 use crate::account_ref::AccountRef;
@@ -76,7 +76,7 @@ Examples:
         #[command(flatten)]
         proposal: ProposalOptions,
     },
-    /// Propose a payment from the treasury
+    /// Propose a payment from the treasury; in a consortium without fees, more quota
     #[command(after_help = "\
 Examples:
   pyralog gov propose spend pyr1… 5000 --title 'Pay the audit' --from alice")]
@@ -91,7 +91,7 @@ Examples:
     /// Propose to require a release from a height on; older nodes stop there
     #[command(after_help = "\
 Choose a height that the chain reaches after the voting period and the timelock.
-Blocks are more frequent under load.
+Blocks are more frequent under load. On a chain that forks, add 128 blocks.
 
 Examples:
   pyralog gov propose upgrade 1.4.0 900000 --title 'Release 1.4' --from alice")]
@@ -100,6 +100,9 @@ Examples:
         release: Release,
         /// First height that needs it
         height: Height,
+        /// Switch to this version of the execution rules: the next one [default: keep the version]
+        #[arg(long, value_name = "VERSION")]
+        rules: Option<RulesVersion>,
         #[command(flatten)]
         proposal: ProposalOptions,
     },
@@ -129,6 +132,11 @@ Examples:
         #[command(flatten)]
         proposal: ProposalOptions,
     },
+    /// Propose to cancel the scheduled change of the consensus
+    #[command(after_help = "\
+Examples:
+  pyralog gov propose cancel-consensus --title 'Wrong height' --from alice")]
+    CancelConsensus(ProposalOptions),
     /// Propose a new member of a consortium
     #[command(after_help = "\
 Examples:

@@ -292,9 +292,9 @@ pub(crate) struct SendOptions {
     /// Maximum time to wait, such as 500ms, 30s or 5m
     #[arg(long, default_value = "30s", value_name = "TIME")]
     pub(crate) timeout: Timeout,
-    /// Tip for the block proposer, in tokens; raises the priority
-    #[arg(long, default_value = "0", value_name = "TOKENS")]
-    pub(crate) tip: Amount,
+    /// Tip for the block proposer, in tokens; raises the priority [default: 0; if blocks are full, what the node suggests, up to 0.01]
+    #[arg(long, value_name = "TOKENS")]
+    pub(crate) tip: Option<Amount>,
     /// Rank above other transactions without a tip by proof of work: 1 to 12; each step doubles the time
     #[arg(long, value_name = "EFFORT", value_parser = clap::value_parser!(u8).range(1..=12))]
     pub(crate) work_effort: Option<u8>,

@@ -192,6 +192,7 @@ fn subject_text(key: &StateKey) -> String {
         StateKey::JournalNode { journal, .. } => format!("tree node of journal '{journal}'"),
         StateKey::Notarization { digest } => format!("document with the hash {digest}"),
         StateKey::Offence { offence } => format!("offence of {}", offence.validator),
+        StateKey::OffenceCount { validator } => format!("number of offences of {validator}"),
         StateKey::MissedBlocks { validator } => format!("missed blocks of {validator}"),
         StateKey::Config => "the parameters".to_owned(),
         StateKey::ValidatorSets => "the validator sets".to_owned(),
@@ -239,6 +240,7 @@ fn subject_text(key: &StateKey) -> String {
             "key {} of the shared database '{database}'",
             pyralog_primitives::text::encode_hex(key)
         ),
+        StateKey::EvidenceWindow => "times of past blocks, by which evidence expires".to_owned(),
         StateKey::AppHash => "app hash of the ABCI application".to_owned(),
     }
 }

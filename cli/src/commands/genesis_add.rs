@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use pyralog_api::PyralogClient;
 use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
 use pyralog_genesis::{ChainId, Genesis, GenesisError, PeerAddress, Problem};
-use pyralog_primitives::staking::Moniker;
+use pyralog_primitives::staking::{GentxFields, Moniker};
 use pyralog_primitives::{Address, Amount, BasisPoints, PublicKey, SignBytes, Signature};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -74,7 +74,13 @@ pub(super) fn add_validator(
     let (public_key, possession) = match (&args.key, args.public_key, args.possession) {
         (Some(name), ..) => {
             let chain_id = parse_chain_id(&text)?;
-            prove_possession(name, &chain_id, password_file, &keyring()?, console)?
+            sign(
+                name,
+                |key| SignBytes::proof_of_possession(chain_id.as_str(), &key),
+                password_file,
+                &keyring()?,
+                console,
+            )?
         }
         (None, Some(public_key), Some(possession)) => (public_key, possession),
         _ => unreachable!("the parser requires a key, or a public key and its proof of possession"),
@@ -118,9 +124,20 @@ pub(super) fn write_gentx(args: &WriteGentx, context: &Context<'_>) -> Result<()
         .as_ref()
         .map(|account| account.address(|| context.keyring()));
     let operator = operator.transpose()?;
-    let (public_key, possession) = prove_possession(
+    let message = |key| {
+        GentxFields {
+            chain_id: args.chain_id.as_str(),
+            key,
+            name: args.name.as_str(),
+            stake: args.stake,
+            operator,
+            commission: args.commission,
+        }
+        .sign_bytes()
+    };
+    let (public_key, possession) = sign(
         &args.key,
-        &args.chain_id,
+        message,
         password_file,
         &context.keyring()?,
         console,
@@ -174,7 +191,6 @@ pub(super) fn collect(file: &Path, paths: &[PathBuf], console: &Console) -> Resu
         added.push(gentx);
     }
     let lines = added.iter().map(|one| {
-        // Nothing signs these two, so the reader must see them.
         let (operator, commission) = (
             one.operator.unwrap_or(one.public_key.address()),
             one.commission,
@@ -276,10 +292,10 @@ fn parse_chain_id(text: &str) -> Result<ChainId, CliError> {
         .ok_or(CliError::NoChainId)
 }
 
-/// Returns the public key and the proof of possession.
-fn prove_possession(
+/// Returns the public key and its signature over a message that contains it.
+fn sign(
     name: &KeyName,
-    chain_id: &ChainId,
+    message: impl FnOnce(PublicKey) -> SignBytes,
     password_file: Option<&PathBuf>,
     keyring: &Keyring,
     console: &Console,
@@ -287,7 +303,7 @@ fn prove_possession(
     let key = keyring.load(name)?;
     let password = password::get(console, password_file, name.as_str(), Purpose::Decrypt)?;
     let public_key = key.keystore.public_key();
-    let message = SignBytes::proof_of_possession(chain_id.as_str(), &public_key);
+    let message = message(public_key);
     Ok((public_key, key.unlock(&password)?.sign(&message)))
 }
 

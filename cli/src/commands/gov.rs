@@ -10,12 +10,12 @@ use pyralog_genesis::{Consensus, ConsensusKind, MembershipKind, format_time};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::governance::{
-    ConsensusParameter, GovernanceAction, ProposalContent, Upgrade,
+    ConsensusParameter, GovernanceAction, ProposalContent, Release, Upgrade,
 };
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{Relation, StatementId};
-use pyralog_primitives::{Amount, Height, ParameterValue, ProposalId};
+use pyralog_primitives::{Amount, Height, ParameterValue, ProposalId, RulesVersion};
 use pyralog_zk::groth16::KeyHash;
 use serde_json::json;
 
@@ -58,6 +58,9 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
     let (change, options) = match verb {
         ProposeCommand::Text(proposal) => (ProposalContent::Text, proposal),
         ProposeCommand::CancelUpgrade(proposal) => (ProposalContent::CancelUpgrade, proposal),
+        ProposeCommand::CancelConsensus(proposal) => {
+            (ProposalContent::CancelConsensusChange, proposal)
+        }
         ProposeCommand::Set {
             name,
             value,
@@ -84,14 +87,9 @@ fn propose(verb: &ProposeCommand, context: &Context<'_>) -> Result<(), CliError>
         ProposeCommand::Upgrade {
             release,
             height,
+            rules,
             proposal,
-        } => {
-            let (release, height) = (*release, *height);
-            (
-                ProposalContent::Upgrade(Upgrade { release, height }),
-                proposal,
-            )
-        }
+        } => (upgrade(*release, *height, *rules, context)?, proposal),
         ProposeCommand::Consensus {
             kind,
             height,
@@ -205,6 +203,28 @@ fn check_parameter(
         name: name.clone(),
         problem: Box::new(problem),
     })
+}
+
+fn upgrade(
+    release: Release,
+    height: Height,
+    rules: Option<RulesVersion>,
+    context: &Context<'_>,
+) -> Result<ProposalContent, CliError> {
+    let rules_version = match rules {
+        Some(version) => version,
+        None => {
+            MembershipState::open(context)?
+                .config
+                .parameters
+                .rules_version
+        }
+    };
+    Ok(ProposalContent::Upgrade(Upgrade {
+        release,
+        height,
+        rules_version,
+    }))
 }
 
 /// Parses and checks the parameters of a consensus.
@@ -340,6 +360,10 @@ fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
                 )],
             }
         }
+        ProposalContent::CancelConsensusChange => vec![(
+            "cancels",
+            "the scheduled change of the consensus".to_owned(),
+        )],
         ProposalContent::CancelUpgrade => vec![("cancels", "the scheduled upgrade".to_owned())],
         ProposalContent::AddMember {
             registration,
@@ -383,7 +407,10 @@ fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
 }
 
 fn upgrade_text(upgrade: Upgrade) -> String {
-    format!("release {} from height {}", upgrade.release, upgrade.height)
+    format!(
+        "release {} from height {}, with rules version {}",
+        upgrade.release, upgrade.height, upgrade.rules_version
+    )
 }
 
 fn status_text(record: &ProposalState) -> String {

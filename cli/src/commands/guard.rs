@@ -2,8 +2,9 @@
 
 use std::fmt::Display;
 
+use pyralog_genesis::format_time;
 use pyralog_guard::{
-    INTERCHANGE_BYTES_MAX, ImportError, Interchange, PositionText, SignedPosition,
+    INTERCHANGE_BYTES_MAX, ImportError, Interchange, PositionText, SignedPosition, StakeWatermark,
 };
 use pyralog_primitives::{Address, GenesisHash};
 use serde::Serialize;
@@ -32,6 +33,8 @@ struct GuardView {
     genesis_hash: GenesisHash,
     /// Votes signed in the round of the watermark; the last is the highest.
     signed: Vec<SignedPosition>,
+    #[serde(skip_serializing_if = "StakeWatermark::is_empty")]
+    proof_of_stake: StakeWatermark,
     file: String,
 }
 
@@ -41,6 +44,7 @@ impl GuardView {
             address: open.guard.address(),
             genesis_hash: open.guard.genesis(),
             signed: open.guard.signed_positions(),
+            proof_of_stake: open.attestations.watermark(),
             file: open.file.display().to_string(),
         }
     }
@@ -49,12 +53,20 @@ impl GuardView {
         let last = self.signed.last().map(SignedPosition::position);
         let position = last.as_ref().map(PositionText);
         let signed: &dyn Display = position.as_ref().map_or(&"none", |position| position);
-        format_table(&[
+        let attested = self
+            .proof_of_stake
+            .attestation
+            .map(|link| format!("era {}, epoch {}", link.era, link.target));
+        let slot = self.proof_of_stake.slot.map(format_time);
+        let mut rows: Vec<(&str, &dyn Display)> = vec![
             ("key", &self.address),
             ("network", &self.genesis_hash),
             ("signed up to", signed),
-            ("file", &self.file),
-        ])
+        ];
+        rows.extend(attested.as_ref().map(|text| ("attested up to", text as _)));
+        rows.extend(slot.as_ref().map(|text| ("last slot", text as _)));
+        rows.push(("file", &self.file));
+        format_table(&rows)
     }
 }
 
@@ -93,7 +105,8 @@ fn export(args: &ExportGuard, context: &Context<'_>) -> Result<(), CliError> {
             expected: address,
         }));
     }
-    let interchange = open.guard.export();
+    let mut interchange = open.guard.export();
+    interchange.proof_of_stake = open.attestations.watermark();
     let text = interchange.to_json();
     let file = args.file.as_deref().filter(|path| !input::is_stdin(path));
     if let Some(path) = file {
@@ -146,8 +159,11 @@ fn import(args: &ImportGuard, context: &Context<'_>) -> Result<(), CliError> {
     let mut open = context
         .guards()?
         .open_or_create(genesis, expected, console)?;
-    let before = open.guard.signed_positions();
+    let before = (open.guard.signed_positions(), open.attestations.watermark());
     let imported = open.guard.import(&interchange)?;
+    open.attestations
+        .import(interchange.proof_of_stake)
+        .map_err(ImportError::from)?;
     let conflicts = imported.conflicts.iter();
     let conflicts: Vec<String> = conflicts
         .map(|position| PositionText(position).to_string())
@@ -159,7 +175,7 @@ fn import(args: &ImportGuard, context: &Context<'_>) -> Result<(), CliError> {
         ));
     }
     let view = ImportView {
-        raised: open.guard.signed_positions() != before,
+        raised: (open.guard.signed_positions(), open.attestations.watermark()) != before,
         guard: GuardView::of(&open),
         conflicts,
     };

@@ -13,9 +13,9 @@ use pyralog_genesis::document::{
     NewDocument, account_entry, new_document, operator_lines, validator_entry,
 };
 use pyralog_genesis::{ConsensusKind, Genesis, MembershipKind, PeerAddress};
-use pyralog_primitives::staking::Moniker;
+use pyralog_primitives::staking::{GentxFields, Moniker};
 use pyralog_primitives::state::{MissedBlocksState, StateKey};
-use pyralog_primitives::{Address, Amount, BasisPoints, Hash, PublicKey, SignBytes, Signature};
+use pyralog_primitives::{Address, Amount, BasisPoints, Hash, PublicKey, Signature};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -30,18 +30,20 @@ use crate::error::CliError;
 use crate::key_name::KeyName;
 use crate::password::{self, Purpose};
 
-/// Parameters that differ from the defaults: no fees, no deposits, room for large SQL transactions, and short
+/// Parameters that differ from the defaults: no fees, room for large SQL transactions, and short
 /// waits for a proposer that is down.
-const PARAMETERS: [(&str, &str); 6] = [
+const PARAMETERS: [(&str, &str); 5] = [
     ("empty_block_interval", "\"2s\""),
     ("timeout_propose", "\"1s\""),
     ("free_transactions_per_block", "1_000"),
-    ("state_deposit", "\"0\""),
     ("block_compute_max", "500_000_000"),
     ("transaction_bytes_max", "\"256KiB\""),
 ];
-/// Balance of each member, in tokens. Nothing spends it, but an account without one cannot send.
+/// Balance of each member, in tokens. It is a quota: deposits for 100 GB, or for 100 million keys.
 const BALANCE: &str = "1000000";
+/// Weight of each member.
+const STAKE: Amount = Amount::from_tokens(1);
+
 /// Number of blocks in a row after which a connected member counts as not signing. Too low: a slow member is
 /// reported, because a certificate needs only a quorum. Too high: a stuck one is found late.
 pub(super) const MISSED_COUNT_MAX: u64 = 20;
@@ -110,10 +112,17 @@ fn join(args: &JoinNetwork, context: &Context<'_>) -> Result<(), CliError> {
             .parse()
             .expect("both names have the same rule"),
         public_key,
-        possession: validator.sign(&SignBytes::proof_of_possession(
-            network.as_str(),
-            &public_key,
-        )),
+        possession: validator.sign(
+            &GentxFields {
+                chain_id: network.as_str(),
+                key: public_key,
+                name: name.as_str(),
+                stake: STAKE,
+                operator: Some(account.public_key().address()),
+                commission: BasisPoints::ZERO,
+            }
+            .sign_bytes(),
+        ),
         account: account.public_key().address(),
         peer: format!("{}@{}", node.public_key(), args.address),
     };
@@ -203,7 +212,7 @@ fn new(args: &NewNetwork, context: &Context<'_>) -> Result<(), CliError> {
         text.push_str(&validator_entry(
             &name,
             &member.public_key,
-            amount("1"),
+            STAKE,
             &member.possession,
         ));
         text.push_str(&operator_lines(Some(member.account), BasisPoints::ZERO));

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_api::{PyralogClient, Subject};
-use pyralog_chain::fees::fee_limit;
+use pyralog_chain::fees::{default_tip, fee_limit};
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_console::files::{Access, StagedFile};
@@ -441,6 +441,7 @@ fn spend(
         actions,
         work: None,
     };
+    body.tip = default_tip(&body, status.suggested_tip);
     body.fee_max = fee_limit(&body, status.base_fee).unwrap_or(Amount::MAX);
     let (network, sender, fee) = (body.genesis, body.sender, body.fee_max);
     let deposit = prover.deposit;

@@ -107,7 +107,14 @@ fn remedy(reason: &str) -> Option<&'static str> {
         }
         "wrong_statement_kind" => "`pyralog query statements` shows the kinds",
         "unsupported_consensus" => "propose another kind",
-        "consensus_change_scheduled" | "consensus_change_too_soon" => "propose a later height",
+        "consensus_change_scheduled" => "`pyralog gov propose cancel-consensus` withdraws it",
+        "consensus_change_too_soon" | "upgrade_too_soon" => "propose a later height",
+        "consensus_change_too_late" => "propose an earlier height",
+        "invalid_rules_version" | "no_consensus_change" => {
+            "`pyralog gov parameters` shows what is in force"
+        }
+        "too_few_attackers" => "there is nothing to report",
+        "zero_address" => "no tokens were sent",
         "unknown_database" => "check the name, or run CREATE DATABASE … WITH (shared)",
         "sql_conflict" => "another member has committed first",
         "sql_permission_denied" => "ask the owners for CREATE USER or GRANT",

@@ -3,7 +3,7 @@
 use pyralog_api::{
     AccountView, Hex, NodeStatus, PyralogClient, SimulationResult, simulation_consent,
 };
-use pyralog_chain::fees::{fee_limit, signed_size, worst_fee};
+use pyralog_chain::fees::{default_tip, fee_limit, signed_size, worst_fee};
 use pyralog_chain::mempool::work_puzzle;
 use pyralog_chain::transaction_compute;
 use pyralog_primitives::action::{ACTION_COUNT_MAX, Action};
@@ -29,7 +29,8 @@ pub(crate) struct TransactionRequest {
     pub(crate) actions: List<Action, ACTION_COUNT_MAX>,
     /// Compute for costs that depend on the state.
     pub(crate) variable_compute: Compute,
-    pub(crate) tip: Amount,
+    /// `None` offers the tip that the node suggests.
+    pub(crate) tip: Option<Amount>,
     /// Effort of the proof of work, if any.
     pub(crate) effort: Option<u8>,
     pub(crate) fee_max: Option<Amount>,
@@ -74,6 +75,9 @@ impl TransactionRequest {
             None => node.request(|client| client.next_nonce(sender))?,
         };
         let mut body = self.build_body(status, &account);
+        body.tip = self
+            .tip
+            .unwrap_or_else(|| default_tip(&body, status.suggested_tip));
         let bytes = signed_size(&body);
         let now = worst_fee(&body, bytes, status.base_fee);
         body.fee_max = match self.fee_max {
@@ -132,7 +136,7 @@ impl TransactionRequest {
             nonce: account.nonce,
             valid_until: last.unwrap_or(Height::new(u64::MAX)),
             fee_max: Amount::MAX,
-            tip: self.tip,
+            tip: Amount::ZERO,
             compute_max: Compute::new(
                 transaction_compute(self.actions.iter())
                     .get()

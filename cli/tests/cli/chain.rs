@@ -91,6 +91,7 @@ impl Chain {
             pending: 0,
             base_fee: Amount::new(100),
             validator: None,
+            suggested_tip: Amount::ZERO,
         }
     }
 
@@ -113,6 +114,9 @@ impl Chain {
             next_validators_root: set.root(),
             parameters: ParametersHash::new(Hash::new([2; 32])),
             seal: Seal::Empty,
+            era: pyralog_primitives::Era::new(0),
+            first_round: Round::FIRST,
+            attestations: Hash::ZERO,
         }
     }
 

@@ -183,6 +183,7 @@ fn default_reply(chain: &Chain, call: &RpcRequest) -> Reply {
                     transactions: List::default(),
                     evidence: List::default(),
                     parent_certificate: None,
+                    attestations: None,
                 },
                 certificate: proof.certificate,
             })

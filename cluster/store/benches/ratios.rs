@@ -62,6 +62,7 @@ impl Blocks {
             transactions: List::new(transactions).expect("5,000 fit a block"),
             evidence: List::default(),
             parent_certificate: None,
+            attestations: None,
         };
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let drawn = (0..DISTINCT_BLOCK_COUNT)
@@ -210,6 +211,9 @@ fn first_header() -> Header {
         next_validators_root: nothing,
         parameters: ParametersHash::ZERO,
         seal: Seal::Empty,
+        era: pyralog_primitives::Era::new(0),
+        first_round: pyralog_primitives::Round::FIRST,
+        attestations: Hash::ZERO,
     }
 }
 
@@ -283,6 +287,7 @@ fn write_empty_blocks(count: u64) -> tempfile::TempDir {
             transactions: List::default(),
             evidence: List::default(),
             parent_certificate: None,
+            attestations: None,
         };
         let commit = CommitBatch {
             certificate: certificate(&block),

@@ -1,7 +1,7 @@
 //! Casper FFG: collects attestations into links, justifies and finalizes checkpoints, and detects
 //! slashable attestations.
 //!
-//! Unlike in Ethereum, attestations are not part of blocks. A link with a quorum is self-contained, and a
+//! Unlike in Ethereum, finality does not depend on the attestations in blocks. A link with a quorum is self-contained, and a
 //! node accepts it without the link that justified its source: an honest signer has seen that.
 //!
 //! Invariant: the epoch of the justified checkpoint never decreases.
@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use pyralog_consensus::{SignatureClaim, Verifier};
 use pyralog_primitives::attestation::{Attestation, EpochCheckpoint, Link, QuorumLink};
+use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{Address, BlockId, Epoch, TimestampMs, VotingPower};
@@ -18,7 +19,7 @@ use crate::interface::{Settings, Violation};
 use crate::tree::BlockTree;
 
 /// Number of attestations that are remembered of each validator. Too low: a surround vote over more epochs
-/// is not detected. Too high: memory, 184 bytes each.
+/// is not detected. Too high: memory, 192 bytes each.
 const HISTORY_COUNT_MAX: usize = 256;
 /// Maximum number of links that wait for their blocks. Too low: a node that lags misses a link that
 /// finalizes, and waits for the next.
@@ -28,7 +29,7 @@ const PENDING_COUNT_MAX: usize = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Casper {
     /// Attestations of each validator, in order of arrival. No two conflict.
-    history: BTreeMap<Address, VecDeque<Attestation>>,
+    history: BTreeMap<Address, VecDeque<Remembered>>,
     /// Validators with conflicting attestations. The fork choice ignores them.
     equivocators: BTreeSet<Address>,
     /// Links with a majority that are not applied yet, by the epoch of their targets.
@@ -36,6 +37,13 @@ pub(crate) struct Casper {
     justified: Option<QuorumLink>,
     /// Link that finalizes a block of the tree.
     finalizing: Option<QuorumLink>,
+}
+
+#[derive(Debug)]
+struct Remembered {
+    attestation: Attestation,
+    /// Set if its target was near the last final block when it arrived.
+    is_near: bool,
 }
 
 /// Result of receiving a valid attestation.
@@ -61,12 +69,14 @@ impl Casper {
             .map_or(EpochCheckpoint::ERA_START, |quorum| quorum.link.target)
     }
 
-    /// Receives an attestation during `epoch`.
+    /// Receives an attestation during `epoch`. The ledger refuses evidence at a distant height, which would make the
+    /// offender immune. So an attestation whose target is not near only yields to those that it conflicts with.
     pub(crate) fn on_attestation(
         &mut self,
         settings: &Settings,
         epoch: Epoch,
         attestation: &Attestation,
+        is_near: bool,
         verifier: &impl Verifier,
     ) -> Result<Received, Violation> {
         let Attestation {
@@ -81,13 +91,18 @@ impl Casper {
         let member = member.filter(|_| link.source.epoch < link.target.epoch);
         let key = member.ok_or(Violation::Attestation(validator))?.key;
         let history = self.history.entry(validator).or_default();
+        let conflicts = |other: &Remembered| other.attestation.link.conflicts_with(&link);
+        if !is_near && history.iter().any(conflicts) {
+            return Ok(Received::Ignored);
+        }
         let conflicting = history
             .iter()
-            .find(|other| other.link.conflicts_with(&link))
-            .copied();
+            .find(|other| other.is_near && conflicts(other))
+            .map(|other| other.attestation);
         // Other epochs are not stored, so that a validator cannot flush its history.
         let is_current = link.target.epoch.get().abs_diff(epoch.get()) <= 1;
-        if conflicting.is_none() && (!is_current || history.iter().any(|other| other.link == link))
+        if conflicting.is_none()
+            && (!is_current || history.iter().any(|other| other.attestation.link == link))
         {
             return Ok(Received::Ignored);
         }
@@ -103,10 +118,14 @@ impl Casper {
             let evidence = Evidence::conflicting_attestations(other, *attestation);
             return Ok(Received::Conflicting(Box::new(evidence)));
         }
+        history.retain(|other| !conflicts(other));
         if history.len() == HISTORY_COUNT_MAX {
             history.pop_front();
         }
-        history.push_back(*attestation);
+        history.push_back(Remembered {
+            attestation: *attestation,
+            is_near,
+        });
         self.assemble(settings, link);
         Ok(Received::New)
     }
@@ -120,17 +139,68 @@ impl Casper {
             .flatten()
             .rev()
             .take(4)
+            .map(|one| &one.attestation)
     }
 
-    fn assemble(&mut self, settings: &Settings, link: Link) {
+    fn collect(&self, settings: &Settings, link: Link) -> QuorumLink {
         let signature_of = |validator: &Address| {
             let attestation = self
                 .recent(validator)
                 .find(|attestation| attestation.link == link);
             attestation.map(|attestation| attestation.signature)
         };
+        QuorumLink::assemble(link, &settings.validators, signature_of)
+    }
+
+    /// Returns all known attestations to the link that has justified an epoch, also those that came after the quorum.
+    pub(crate) fn attestations_of(&self, settings: &Settings, epoch: Epoch) -> Option<QuorumLink> {
+        let recent = self
+            .history
+            .keys()
+            .flat_map(|validator| self.recent(validator));
+        let mut links = recent
+            .map(|attestation| attestation.link)
+            .filter(|link| link.target.epoch == epoch);
+        let mut tried = Vec::new();
+        links.find_map(|link| {
+            if tried.contains(&link) {
+                return None;
+            }
+            tried.push(link);
+            Some(self.collect(settings, link))
+                .filter(|quorum| has_quorum(settings, quorum, FinalityRule::Supermajority))
+        })
+    }
+
+    /// Iterates over the blocks that more than two thirds of the power have attested to.
+    pub(crate) fn justified_blocks(&self, settings: &Settings) -> impl Iterator<Item = BlockId> {
+        self.pending
+            .values()
+            .chain(&self.justified)
+            .filter(|quorum| has_quorum(settings, quorum, FinalityRule::Supermajority))
+            .map(|quorum| quorum.link.target.block)
+    }
+
+    /// Reports whether more than two thirds of the power attest, in `epoch` or the one before, from such sources. Had they
+    /// finalized any later checkpoint, these would be surround votes.
+    pub(crate) fn has_quorum_from(
+        &self,
+        settings: &Settings,
+        epoch: Epoch,
+        is_source: impl Fn(EpochCheckpoint) -> bool,
+    ) -> bool {
+        let signers = Signers::of(&settings.validators, |member| {
+            self.recent(&member.key.address()).any(|one| {
+                one.link.target.epoch.get() + 1 >= epoch.get() && is_source(one.link.source)
+            })
+        });
+        FinalityRule::Supermajority
+            .is_quorum(&settings.validators, signers.power(&settings.validators))
+    }
+
+    fn assemble(&mut self, settings: &Settings, link: Link) {
         if link.target.epoch >= self.source().epoch {
-            let quorum = QuorumLink::assemble(link, &settings.validators, signature_of);
+            let quorum = self.collect(settings, link);
             if self.is_new(settings, &quorum)
                 && has_quorum(settings, &quorum, FinalityRule::Majority)
             {

@@ -13,10 +13,12 @@ use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::{BlockId, DurationMs, Epoch, Height, Signature, TimestampMs};
 
 use crate::casper::{Casper, Received};
+use crate::fallback::{Uptime, is_stalled};
 use crate::header::{Summary, slot_proposer};
 use crate::interface::{Draft, Effect, Input, LastFinal, Record, Settings, Violation};
 use crate::message::Message;
 use crate::peers::{Branch, Context, Peers};
+use crate::slots::SlotSignatures;
 use crate::tree::BlockTree;
 
 /// Interval at which the node repeats its status and its attestation. Too low: more messages. Too high: a
@@ -47,6 +49,8 @@ pub struct ForkEngine<P, V> {
     final_header: Option<Header>,
     head: Summary,
     casper: Casper,
+    slot_signatures: SlotSignatures,
+    uptime: Uptime,
     peers: Peers<P>,
     /// Blocks that are being executed, with the peers that sent them; at most one for each peer.
     executing: BTreeMap<BlockId, (Arc<Block>, Option<P>)>,
@@ -87,6 +91,8 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             final_header: None,
             head: summary,
             casper: Casper::default(),
+            slot_signatures: SlotSignatures::default(),
+            uptime: Uptime::new(now.time),
             peers: Peers::new(),
             executing: BTreeMap::new(),
             invalid: VecDeque::new(),
@@ -126,15 +132,19 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             Input::Block(from, block) => self.on_block(from, block, effects),
             Input::Restored(record) => self.restore(now, record),
             Input::Sealed(block) => self.on_sealed(block, effects),
-            Input::Checked { block, is_valid } => self.on_checked(block, is_valid, effects),
+            Input::Checked { block, is_valid } => self.on_checked(now, block, is_valid, effects),
             Input::Attested(attestation) => {
                 self.own_attestation = Some(attestation);
                 effects.push(Effect::Broadcast(attestations(vec![attestation])));
                 let epoch = epoch_at(&self.settings, now.time);
                 // The local signer makes valid signatures.
-                let _ =
-                    self.casper
-                        .on_attestation(&self.settings, epoch, &attestation, &self.verifier);
+                let _ = self.casper.on_attestation(
+                    &self.settings,
+                    epoch,
+                    &attestation,
+                    true,
+                    &self.verifier,
+                );
             }
         }
         self.advance(now, effects);
@@ -156,7 +166,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         self.advance(now, effects);
     }
 
-    /// Sets the last height before a scheduled change of the consensus.
+    /// Sets the last height before a scheduled upgrade or change of the consensus.
     pub const fn set_last_height(&mut self, height: Option<Height>) {
         self.settings.last_height = height;
     }
@@ -263,6 +273,22 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
     /// Returns the child of the last final block that has enough confirmations in the heaviest known chain of
     /// headers. Only this block may become final by work.
     pub fn confirmed_block(&self, now: Now) -> Option<BlockId> {
+        self.confirmation(now)
+            .and_then(|(block, is_trusted)| is_trusted.then_some(block))
+    }
+
+    /// Reports whether the next block has its confirmations, but nothing shows that the validators had stalled.
+    pub fn needs_checkpoint(&self, now: Now) -> bool {
+        !self
+            .uptime
+            .covers(&self.settings.consensus, self.tree.last_final())
+            && self
+                .confirmation(now)
+                .is_some_and(|(_, is_trusted)| !is_trusted)
+    }
+
+    /// Returns the child of the last final block that has enough confirmations, and whether work may finalize it.
+    fn confirmation(&self, now: Now) -> Option<(BlockId, bool)> {
         let confirmations = self.confirmations()?;
         let own = Branch::to(&self.tree, &self.head.id)?;
         // Work alone must not replace a history in which validators were active. A node that syncs cannot
@@ -283,8 +309,26 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         let is_contested = self.casper.pending_targets().any(|target| {
             target.height > self.tree.last_final().height && !best.contains(target.block)
         });
-        best.confirmed_block(confirmations)
-            .filter(|_| !is_contested && self.is_header_sync_done(now))
+        let block = best
+            .confirmed_block(confirmations)
+            .filter(|_| !is_contested && self.is_header_sync_done(now))?;
+        let mut vouched = self
+            .casper
+            .justified_blocks(&self.settings)
+            .chain(self.settings.fallback_checkpoint);
+        let is_trusted = self
+            .uptime
+            .has_witnessed(&self.settings.consensus, self.tree.last_final())
+            || vouched.any(|block| best.has_after_mining(block))
+            || best.is_endorsed(&self.settings)
+            || self.casper.has_quorum_from(
+                &self.settings,
+                epoch_at(&self.settings, now.time),
+                |source| {
+                    source.height <= self.tree.last_final().height || best.contains(source.block)
+                },
+            );
+        Some((block, is_trusted))
     }
 
     /// Reports whether a block above the last final one has been executed, and is valid.
@@ -328,6 +372,12 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             } => {
                 self.peers
                     .on_status(from, (final_height, &head), &context)?;
+                effects.extend(
+                    self.slot_signatures
+                        .on_header(&head, &context)
+                        .map(Box::new)
+                        .map(Effect::Report),
+                );
                 if let Some(quorum) =
                     justified.filter(|_| self.settings.consensus.slots().is_some())
                 {
@@ -358,16 +408,22 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             }
             Message::Attestations(_) if self.settings.consensus.slots().is_none() => {}
             Message::Attestations(attestations) => {
-                // The ledger refuses evidence at a distant height, which would make the offender immune.
                 let final_height = self.tree.last_final().height.get();
                 let window = UNFINALIZED_COUNT_MAX as u64;
                 let heights = final_height.saturating_sub(window)..=final_height + 2 * window;
-                let is_near = |one: &&Attestation| heights.contains(&one.link.target.height.get());
-                for attestation in attestations.iter().filter(is_near) {
+                // Validators that return to a fallback are far behind those that have followed it.
+                let is_stalled =
+                    is_stalled(&self.settings.consensus, self.tree.last_final(), now.time);
+                for attestation in attestations.iter() {
+                    let is_near = heights.contains(&attestation.link.target.height.get());
+                    if !is_near && !is_stalled {
+                        continue;
+                    }
                     match self.casper.on_attestation(
                         &self.settings,
                         epoch,
                         attestation,
+                        is_near,
                         &self.verifier,
                     )? {
                         Received::Ignored => continue,
@@ -425,10 +481,28 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         }
     }
 
-    fn on_checked(&mut self, id: BlockId, is_valid: Option<bool>, effects: &mut Vec<Effect<P>>) {
+    fn on_checked(
+        &mut self,
+        now: Now,
+        id: BlockId,
+        is_valid: Option<bool>,
+        effects: &mut Vec<Effect<P>>,
+    ) {
         let Some((block, sender)) = self.executing.remove(&id) else {
             return;
         };
+        let context = Context {
+            settings: &self.settings,
+            tree: &self.tree,
+            verifier: &self.verifier,
+            now,
+        };
+        effects.extend(
+            self.slot_signatures
+                .on_header(&block.header, &context)
+                .map(Box::new)
+                .map(Effect::Report),
+        );
         match is_valid {
             Some(true) if self.tree.insert(Arc::clone(&block), self.head.id) => {
                 effects.push(Effect::Persist(record_of(&block)));
@@ -477,6 +551,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
 
     /// Applies links and the fork choice, and then sends, builds and signs whatever is due.
     fn advance(&mut self, now: Now, effects: &mut Vec<Effect<P>>) {
+        self.uptime.on_step(&self.settings.consensus, now.time);
         let links = self
             .casper
             .apply_links(&self.settings, &self.tree, now.time);
@@ -682,8 +757,15 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
     }
 
     fn draft(&self, time: TimestampMs, seal: Seal) -> Draft {
+        let previous = epoch_at(&self.settings, time)
+            .get()
+            .checked_sub(1)
+            .map(Epoch::new);
         Draft {
             parent: self.head.id,
+            attestations: previous
+                .and_then(|epoch| self.casper.attestations_of(&self.settings, epoch))
+                .map(Box::new),
             branch: self.branch(),
             time,
             seal,

@@ -26,7 +26,7 @@ pub struct Settings {
     pub era: Era,
     /// Validators of the era.
     pub validators: Arc<ValidatorSet>,
-    /// Last height before a scheduled change of the consensus.
+    /// Last height before a scheduled upgrade or change of the consensus.
     pub last_height: Option<Height>,
     /// Maximum time by which a block may be ahead of the local clock.
     pub drift_max: DurationMs,
@@ -34,6 +34,8 @@ pub struct Settings {
     pub validator: Option<Address>,
     /// Set if the node builds blocks for miners.
     pub is_miner: bool,
+    /// Block whose ancestors work may finalize although the node has not witnessed their fallback.
+    pub fallback_checkpoint: Option<BlockId>,
 }
 
 /// The block on which an engine starts.
@@ -126,6 +128,8 @@ pub struct Draft {
     pub time: TimestampMs,
     /// Seal of the block, with a zero nonce or signature.
     pub seal: Seal,
+    /// Attestations of the previous epoch.
+    pub attestations: Option<Box<QuorumLink>>,
 }
 
 /// Data that the engine needs after a restart.

@@ -26,7 +26,7 @@
 //! - the head descends from the last final block, and from the latest justified one;
 //! - no branch has more than [`UNFINALIZED_COUNT_MAX`](pyralog_primitives::certificate::UNFINALIZED_COUNT_MAX)
 //!   blocks;
-//! - an engine lives for one *era*, in which validators and consensus do not change. No block follows
+//! - an engine lives for one *era*, in which validators, consensus and rules do not change. No block follows
 //!   the last one of an era before that is final, so the validators of its own height certify each block;
 //! - an attestation is requested only after its source and target were passed to the log;
 //! - memory is bounded for each peer and each validator.
@@ -37,11 +37,13 @@
 
 mod casper;
 mod engine;
+mod fallback;
 mod header;
 mod interface;
 mod message;
 mod peers;
 pub mod retarget;
+mod slots;
 mod tree;
 
 pub use engine::ForkEngine;

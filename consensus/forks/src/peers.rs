@@ -12,15 +12,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use pyralog_consensus::{Now, Tick, Verifier};
 use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::UNFINALIZED_COUNT_MAX;
-use pyralog_primitives::{BlockId, DurationMs, Height};
+use pyralog_primitives::{BlockId, DurationMs, Height, TimestampMs};
 
-use crate::header::{Summary, Weight};
+use crate::header::{Summary, Weight, slot_proposer};
 use crate::interface::{Effect, Settings, Violation};
 use crate::message::{HEADER_COUNT_MAX, Message};
 use crate::tree::BlockTree;
 
 /// Maximum length of a peer's branch where confirmations finalize. Too low: less work is enough to mislead
-/// a new node. Too high: memory, 33 bytes per block and peer.
+/// a new node. Too high: memory, 48 bytes per block and peer.
 const LOOKAHEAD_COUNT_MAX: usize = 64 * HEADER_COUNT_MAX;
 /// Time after which a request is sent again. Too low: a slow link carries a block twice. Too high: a lost
 /// message delays the node.
@@ -60,6 +60,7 @@ pub(crate) struct Branch {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     id: BlockId,
+    time: TimestampMs,
     is_mined: bool,
 }
 
@@ -67,6 +68,7 @@ impl From<&Summary> for Entry {
     fn from(block: &Summary) -> Self {
         Self {
             id: block.id,
+            time: block.time,
             is_mined: block.work.is_some(),
         }
     }
@@ -101,6 +103,31 @@ impl Branch {
             run == confirmations
         });
         is_confirmed.then(|| self.blocks[0].id)
+    }
+
+    /// Reports whether validators with more than a third of the power have built on the first mined blocks of the branch.
+    /// One of them is honest, and does so only after the validators have resumed there.
+    pub(crate) fn is_endorsed(&self, settings: &Settings) -> bool {
+        let Some(slots) = settings.proposer_slots() else {
+            return false;
+        };
+        let (mut proposers, mut power) = (BTreeSet::new(), 0);
+        let later = self.blocks.iter().skip_while(|block| !block.is_mined);
+        later.filter(|block| !block.is_mined).any(|block| {
+            let proposer = slot_proposer(slots, &settings.validators, block.time);
+            if proposers.insert(proposer.key) {
+                power += proposer.power.get();
+            }
+            power > settings.validators.total_power().get() / 3
+        })
+    }
+
+    /// Reports whether a block is the first mined one of the branch, or a later one.
+    pub(crate) fn has_after_mining(&self, id: BlockId) -> bool {
+        self.blocks
+            .iter()
+            .skip_while(|block| !block.is_mined)
+            .any(|block| block.id == id)
     }
 
     pub(crate) fn contains(&self, id: BlockId) -> bool {

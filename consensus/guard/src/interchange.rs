@@ -19,6 +19,7 @@ use pyralog_consensus::Position;
 use pyralog_primitives::{Address, GenesisHash};
 use serde::{Deserialize, Serialize};
 
+use crate::attestations::StakeWatermark;
 use crate::error::InterchangeError;
 use crate::record::byte_count;
 use crate::signed::SignedPosition;
@@ -43,6 +44,9 @@ pub struct Interchange {
     genesis_hash: GenesisHash,
     address: Address,
     signed: Vec<SignedPosition>,
+    /// Watermark of the attestation guard.
+    #[serde(default, skip_serializing_if = "StakeWatermark::is_empty")]
+    pub proof_of_stake: StakeWatermark,
 }
 
 /// Fields that every version has.
@@ -65,6 +69,7 @@ impl Interchange {
             genesis_hash,
             address,
             signed: signed_positions,
+            proof_of_stake: StakeWatermark::default(),
         };
         interchange.check_entry_count()
     }

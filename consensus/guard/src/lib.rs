@@ -37,7 +37,7 @@
 //! last four records may have two corrupt copies: they were being written when the power
 //! failed, and their signatures were not returned, or the log of the caller has their
 //! intents. The guard cannot detect: a disk that corrupts both copies of the last record;
-//! a log that loses its end in the same power loss as the guard; and signatures made
+//! a log that loses only its end in the same power loss as the guard; and signatures made
 //! without the guard, because the key is in use on two machines, or the file was deleted
 //! or restored. [`OpenReport::is_new`] reports whether there was a file.
 //!
@@ -53,7 +53,7 @@ mod position;
 mod record;
 mod signed;
 
-pub use attestations::{ATTESTATIONS_FILE_EXTENSION, AttestationGuard};
+pub use attestations::{ATTESTATIONS_FILE_EXTENSION, AttestationGuard, LinkEpochs, StakeWatermark};
 pub use error::{Damage, GuardError, ImportError, InterchangeError, OpenError};
 pub use guard::{Guard, OpenReport};
 pub use interchange::{

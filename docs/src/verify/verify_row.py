@@ -242,6 +242,7 @@ def read_header(reader):
     reader.take(32 + 20 + 3 * 32)
     for name in "state", "receipts", "validators", "next_validators", "parameters":
         header[name] = reader.hash()
+    reader.take(4 + 4 + 32)
     check(reader.number(1) == 0, "unknown seal of a header")
     block = chain_hash("header", reader.data[start : reader.at])
     kind, signed_height = reader.number(1), reader.number(8)

@@ -7,16 +7,18 @@ use toml::de::DeValue;
 
 use super::section::{Key, Section, as_text, read_number, wrong_type};
 use super::source::Document;
+use crate::application::{AbciApplication, BLOCK_GAS_MAX};
 use crate::collector::ErrorCollector;
 use crate::consensus::ConsensusKind;
 use crate::draft::{AccountDraft, ConsensusDraft, GenesisDraft, MembershipDraft, ValidatorDraft};
 use crate::encoding::FORMAT;
-use crate::limits::{Limit, PARAMETER_LIMITS};
+use crate::limits::{Limit, PARAMETER_LIMITS, TRUSTING_PERIOD};
 use crate::membership::{MembershipKind, ParameterRange};
 use crate::names::{ChainId, ValidatorName};
 use crate::peer::PeerAddress;
 use crate::problem::Problem;
 use crate::quantity::{parse_amount, parse_percentage};
+use crate::rules::trusting_period_max;
 use crate::time::parse_time;
 
 macro_rules! keys {
@@ -44,6 +46,8 @@ keys! {
     COMMISSION: "commission" = "commission = \"5%\"";
     MEMBERSHIP: "membership" = "[membership] and below it kind = \"stake\"";
     MEMBERSHIP_KIND: "kind" = "kind = \"stake\"";
+    APPLICATION: "application" = "[application]";
+    STATE_SHA256: "state_sha256" = "state_sha256 = \"64 hex digits\"";
     BOUNDS: "bounds" = "[bounds]";
     NETWORK: "network" = "[network]";
     BOOTSTRAP: "bootstrap" = "bootstrap = [\"KEY@203.0.113.7:26656\"]";
@@ -75,16 +79,19 @@ pub(crate) fn read_draft(
         NETWORK,
         MEMBERSHIP,
         BOUNDS,
+        APPLICATION,
     ];
     root.check_keys(&known.map(|key| key.name), report);
     let accounts = root.items(ACCOUNTS, report);
     let validators = root.items(VALIDATORS, report);
+    let membership = read_membership(&root, report);
     Some(GenesisDraft {
         chain_id: root.parsed(CHAIN_ID, str::parse::<ChainId>, report),
         time: read_time(document, &root, report),
         consensus: read_consensus(&root, report),
-        parameters: read_parameters(&root, report),
-        membership: read_membership(&root, report),
+        parameters: read_parameters(&root, membership.as_ref(), report),
+        membership,
+        application: read_application(&root, report),
         accounts: accounts
             .into_iter()
             .map(|item| read_account(item, report))
@@ -155,18 +162,51 @@ fn parse_kind(text: &str) -> Result<ConsensusKind, Problem> {
 
 fn read_parameters(
     root: &Section<'_>,
+    membership: Option<&MembershipDraft>,
     report: &mut ErrorCollector<'_>,
 ) -> [Option<u128>; PARAMETER_LIMITS.len()] {
-    let Some(section) = root.table(PARAMETERS_KEY, report) else {
-        return PARAMETER_LIMITS
-            .each_ref()
-            .map(|limit| Some(limit.default_number()));
-    };
-    let known = PARAMETER_LIMITS.each_ref().map(|limit: &Limit| limit.key);
-    section.check_keys(&known, report);
+    let section = root.table(PARAMETERS_KEY, report);
+    if let Some(section) = &section {
+        section.check_keys(
+            &PARAMETER_LIMITS.each_ref().map(|limit: &Limit| limit.key),
+            report,
+        );
+    }
+    let trust_max = membership.and_then(|draft| trusting_period_max(draft.kind, &draft.numbers));
     PARAMETER_LIMITS
         .each_ref()
-        .map(|limit| section.number(limit, report))
+        .map(|limit| match (&section, trust_max) {
+            (Some(section), _) if section.get(limit.key).is_some() => section.number(limit, report),
+            (_, Some(max)) if limit.key == TRUSTING_PERIOD.key => {
+                Some(max.min(limit.default_number()))
+            }
+            _ => Some(limit.default_number()),
+        })
+}
+
+fn read_application(
+    root: &Section<'_>,
+    report: &mut ErrorCollector<'_>,
+) -> Option<AbciApplication> {
+    let section = root.table(APPLICATION, report)?;
+    section.check_keys(&[NAME.name, STATE_SHA256.name, BLOCK_GAS_MAX.key], report);
+    let name = section.parsed(
+        NAME,
+        |text| text.parse().map_err(|_| Problem::ApplicationName),
+        report,
+    );
+    let state_sha256 = section
+        .get(STATE_SHA256.name)
+        .and_then(|_| section.parsed(STATE_SHA256, parse_hex, report));
+    let block_gas_max = section
+        .number(&BLOCK_GAS_MAX, report)?
+        .try_into()
+        .unwrap_or(u64::MAX);
+    Some(AbciApplication {
+        name: name?,
+        state_sha256,
+        block_gas_max,
+    })
 }
 
 /// Reads the sections `[membership]` and `[bounds]`. Returns `None` if there are none.

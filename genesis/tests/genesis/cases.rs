@@ -1,6 +1,6 @@
 //! Table of document errors, each a minimal change of the full document.
 
-use pyralog_genesis::GENESIS_BYTES_MAX;
+use pyralog_genesis::{GENESIS_BYTES_MAX, GenesisValidator};
 use pyralog_primitives::Amount;
 
 use crate::support::{
@@ -77,6 +77,7 @@ pub(crate) fn all_cases() -> Vec<Case> {
         time_cases(),
         consensus_cases(),
         membership_cases(),
+        combination_cases(),
         parameter_cases(),
         account_cases(),
         validator_name_cases(),
@@ -331,7 +332,7 @@ fn parameter_cases() -> Vec<Case> {
         case(
             "TransactionAboveBlock",
             "parameters.transaction_bytes_max",
-            "transaction_bytes_max = \"32KiB\"",
+            "transaction_bytes_max = \"80KiB\"",
             large_transaction,
         )
         .with_change("block_bytes_max = \"1MiB\"", small_block),
@@ -544,8 +545,9 @@ fn peer_cases() -> Vec<Case> {
     found
 }
 
+const STAKE: &str = "[membership]\nkind = \"stake\"\nself_stake_min = \"1\"\n";
+
 fn membership_cases() -> Vec<Case> {
-    const STAKE: &str = "[membership]\nkind = \"stake\"\nself_stake_min = \"1\"\n";
     // Puts lines before the section `[network]`. The error is in the last of them.
     let section = |variant, field, lines: &str| {
         case(variant, field, "[network]", &format!("{lines}\n[network]"))
@@ -556,6 +558,17 @@ fn membership_cases() -> Vec<Case> {
     let bob = "name = \"bob\"";
     let operator = format!("operator = \"{}\"", address(1));
     let with_operator = format!("{bob}\n{operator}");
+    let bare = possession(CHAIN, 2).to_string();
+    let signed = |operator, commission: &str| {
+        GenesisValidator {
+            operator,
+            commission: commission.parse().unwrap(),
+            ..validator(CHAIN, "bob", 2, Amount::from_tokens(50))
+        }
+        .signed(CHAIN, &secret(2))
+        .possession
+        .to_string()
+    };
     let timing = "\"tendermint\"\ntimeout_propose = \"2s\"\ntimeout_vote = \"900ms\"\ntimeout_step = \"400ms\"\nempty_block_interval = \"10s\"";
     let bob_entry = validator_toml(&validator(CHAIN, "bob", 2, Amount::from_tokens(50)));
     vec![
@@ -616,15 +629,89 @@ fn membership_cases() -> Vec<Case> {
             "validators[1].operator",
             bob,
             &with_operator,
-        ),
+        )
+        .with_change(&bare, &signed(Some(address(1)), "0%")),
         case(
             "NeedsMembership",
             "validators[1].commission",
             bob,
             &format!("{bob}\ncommission = \"1%\""),
-        ),
+        )
+        .with_change(&bare, &signed(None, "1%")),
         section("DuplicateOperator", "validators[1].operator", STAKE)
             .with_change(bob, &with_operator)
+            .with_change(&bare, &signed(Some(address(1)), "0%"))
             .at_line(&operator),
+    ]
+}
+
+/// Returns cases of settings that are invalid only beside a further section.
+fn combination_cases() -> Vec<Case> {
+    const APPLICATION: &str = "[application]\nname = \"app\"\n";
+    const FREE: &str = "[membership]\nkind = \"members\"\nfree_transactions_per_block = 1\n";
+    let with = |section: &str, variant, field, from: &str, to: &str| {
+        case(variant, field, from, to).with_change("[network]", &format!("{section}[network]"))
+    };
+    let timing = "\"tendermint\"\ntimeout_propose = \"2s\"\ntimeout_vote = \"900ms\"\ntimeout_step = \"400ms\"";
+    vec![
+        with(
+            STAKE,
+            "RaftWithStake",
+            "membership.kind",
+            timing,
+            "\"raft\"",
+        )
+        .at_line("kind = \"stake\""),
+        with(
+            STAKE,
+            "TrustBeyondUnbonding",
+            "parameters.trusting_period",
+            "[parameters]",
+            "[parameters]\ntrusting_period = \"15d\"",
+        ),
+        with(
+            STAKE,
+            "EvidenceAboveLimit",
+            "parameters.transaction_bytes_max",
+            "80KiB",
+            "79KiB",
+        ),
+        with(
+            STAKE,
+            "EvidenceAboveLimit",
+            "parameters.block_compute_max",
+            "40_000_000",
+            "39_999_999",
+        ),
+        with(
+            STAKE,
+            "UnsignedOperator",
+            "validators[1].possession",
+            "\"bob\"",
+            "\"bob\"\ncommission = \"1%\"",
+        )
+        .at_line(&possession(CHAIN, 2).to_string()),
+        with(
+            FREE,
+            "StateWithoutQuota",
+            "parameters.state_deposit",
+            "[parameters]",
+            "[parameters]\nstate_deposit = \"0\"",
+        ),
+        with(
+            STAKE,
+            "UnsupportedApplication",
+            "application",
+            "[network]",
+            &format!("{APPLICATION}[network]"),
+        )
+        .at_line("[application]"),
+        case(
+            "ApplicationName",
+            "application.name",
+            "[network]",
+            "[application]\nname = \"\"\n[network]",
+        )
+        .at_line("name = \"\""),
     ]
 }

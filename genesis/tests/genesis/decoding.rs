@@ -25,6 +25,7 @@ fn parts() -> GenesisParts {
             validator(CHAIN, "bob", 2, "50.75".parse().unwrap()),
         ],
         bootstrap: Vec::new(),
+        application: None,
     }
 }
 

@@ -117,7 +117,10 @@ impl Writer<'_> {
             }
             let digits = value.as_str().unwrap();
             let written = match key.as_str() {
-                "time_drift_max" => format!("\"{digits}ms\""),
+                "time_drift_max" | "trusting_period" => format!("\"{digits}ms\""),
+                "state_deposit" | "state_byte_deposit" => {
+                    format!("\"{}\"", Amount::new(digits.parse().unwrap()))
+                }
                 _ if self.choices.coin() => digits.to_owned(),
                 _ => format!("{:#x}", digits.parse::<u64>().unwrap()),
             };
@@ -224,8 +227,7 @@ membership: None,
             validators: stakes
                 .map(|(seed, units)| validator(CHAIN, &format!("\"{seed}\" \\"), seed, Amount::new(units)))
                 .collect(),
-            bootstrap: Vec::new(),
-        }
+            bootstrap: Vec::new(), application: None}
     }
 }
 
@@ -272,12 +274,12 @@ const EDITS: &[(&str, &str)] = &[
     ),
     ("block_bytes_max = \"1MiB\"", "block_bytes_max = \"2MiB\""),
     (
-        "transaction_bytes_max = \"32KiB\"",
-        "transaction_bytes_max = \"33KiB\"",
+        "transaction_bytes_max = \"80KiB\"",
+        "transaction_bytes_max = \"81KiB\"",
     ),
     (
-        "block_compute_max = 10_000_000",
-        "block_compute_max = 10_000_001",
+        "block_compute_max = 40_000_000",
+        "block_compute_max = 40_000_001",
     ),
     ("base_fee_initial = 200", "base_fee_initial = 201"),
     ("base_fee_min = 20", "base_fee_min = 21"),

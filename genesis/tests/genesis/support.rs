@@ -70,8 +70,8 @@ empty_block_interval = \"10s\"
 
 [parameters]
 block_bytes_max = \"1MiB\"
-transaction_bytes_max = \"32KiB\"
-block_compute_max = 10_000_000
+transaction_bytes_max = \"80KiB\"
+block_compute_max = 40_000_000
 base_fee_initial = 200
 base_fee_min = 20
 transaction_lifetime_blocks_max = 500

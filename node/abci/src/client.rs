@@ -10,6 +10,7 @@ use tokio::net::{TcpStream, UnixStream};
 use crate::codec::read_message;
 use crate::proto::{self, Request, RequestFlush, Response, request, response};
 use crate::text_fields;
+use crate::uncommitted::{tcp_instance, unix_instance};
 
 /// Interval between attempts to connect.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(200);
@@ -18,7 +19,11 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
 /// Connection to an ABCI application. After an error, or a canceled request, it must be dropped.
-pub struct Client(BufReader<Box<dyn Socket>>);
+pub struct Client {
+    socket: BufReader<Box<dyn Socket>>,
+    /// Text that changes when the application restarts; `None` if it runs on another machine.
+    pub(crate) instance: Option<String>,
+}
 
 /// Error of a request to the application. The operator must act.
 #[derive(Debug, thiserror::Error)]
@@ -67,18 +72,24 @@ impl Client {
     pub async fn connect(address: &str, timeout: Duration) -> Result<Self, ClientError> {
         let deadline = tokio::time::Instant::now() + timeout;
         loop {
-            let socket: io::Result<Box<dyn Socket>> = match address.split_once("://") {
+            let socket: io::Result<(Box<dyn Socket>, _)> = match address.split_once("://") {
                 Some(("tcp", host)) => TcpStream::connect(host).await.and_then(|socket| {
                     socket.set_nodelay(true)?;
-                    Ok(Box::new(socket) as _)
+                    let instance = tcp_instance(socket.local_addr()?, socket.peer_addr()?);
+                    Ok((Box::new(socket) as _, instance))
                 }),
                 Some(("unix", path)) => UnixStream::connect(path)
                     .await
-                    .map(|socket| Box::new(socket) as _),
+                    .map(|socket| (Box::new(socket) as _, unix_instance(path))),
                 _ => return Err(ClientError::Address(address.to_owned())),
             };
             match socket {
-                Ok(socket) => return Ok(Self(BufReader::new(socket))),
+                Ok((socket, instance)) => {
+                    return Ok(Self {
+                        socket: BufReader::new(socket),
+                        instance,
+                    });
+                }
                 Err(_) if tokio::time::Instant::now() < deadline => {
                     tokio::time::sleep(CONNECT_INTERVAL).await;
                 }
@@ -101,12 +112,17 @@ impl Client {
         commit: Commit(RequestCommit) -> ResponseCommit;
     }
 
+    /// Waits until the application closes the connection.
+    pub(crate) async fn closed(mut self) {
+        while self.receive().await.is_ok() {}
+    }
+
     async fn call(&mut self, request: request::Value) -> Result<response::Value, ClientError> {
         // Servers buffer their responses until a flush.
         let requests = [request, request::Value::Flush(RequestFlush {})];
         let bytes =
             requests.map(|value| Request { value: Some(value) }.encode_length_delimited_to_vec());
-        self.0.write_all(&bytes.concat()).await?;
+        self.socket.write_all(&bytes.concat()).await?;
         let response = self.receive().await?;
         match self.receive().await? {
             response::Value::Flush(_) => Ok(response),
@@ -115,7 +131,8 @@ impl Client {
     }
 
     async fn receive(&mut self) -> Result<response::Value, ClientError> {
-        let response: Option<Response> = read_message(&mut self.0, text_fields::RESPONSE).await?;
+        let response: Option<Response> =
+            read_message(&mut self.socket, text_fields::RESPONSE).await?;
         match response
             .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?
             .value

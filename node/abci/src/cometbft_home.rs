@@ -20,6 +20,10 @@ pub fn cometbft_genesis(genesis: &Genesis) -> String {
             "power": validator.power(),
         })
     });
+    let period = genesis
+        .parameters()
+        .evidence_period(genesis.membership())
+        .get();
     let document = json!({
         "genesis_time": format_time(genesis.time()),
         "chain_id": genesis.chain_id().as_str(),
@@ -28,8 +32,7 @@ pub fn cometbft_genesis(genesis: &Genesis) -> String {
             "block": { "max_bytes": block_bytes_max(genesis).to_string(), "max_gas": "-1" },
             "evidence": {
                 "max_age_num_blocks": genesis.parameters().evidence_age_blocks_max,
-                // Evidence expires when both limits are exceeded; the ledger has only the first.
-                "max_age_duration": "1",
+                "max_age_duration": format!("{period}000000"),
                 "max_bytes": EVIDENCE_BYTES_MAX.to_string(),
             },
             "validator": { "pub_key_types": ["ed25519"] },

@@ -4,25 +4,32 @@
 //! a proposal, because each needs a signed envelope. There are no vote extensions, no snapshots, and no changes of the
 //! consensus parameters.
 //!
-//! Failure model: the application must restart whenever the node has crashed. ABCI cannot undo `FinalizeBlock`, nor
-//! detect that it lacks its `Commit`. The Cosmos SDK would execute that block again, on the state after it.
+//! Failure model: node and application may crash at any time, together or alone. An application that cannot execute
+//! a block twice may have to restart after the node: see `uncommitted.rs`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
 
+use prost::Message;
 use prost::bytes::Bytes;
 use pyralog_chain::abci::{AppResults, app_transaction};
+use pyralog_chain::mempool::EvictionReason;
 use pyralog_chain::{Application, Ledger, StateError};
-use pyralog_genesis::Genesis;
+use pyralog_genesis::{AbciApplication, Genesis};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::{VALIDATOR_COUNT_MAX, Validator, ValidatorSet};
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::StateValue;
-use pyralog_primitives::{Address, FailureCode, Height, TimestampMs, TransactionId, VotingPower};
+use pyralog_primitives::{
+    Address, FailureCode, Hash, Height, TimestampMs, TransactionId, VotingPower,
+};
 use pyralog_replica::DurableState;
 use pyralog_store::{HistoryError, ReadError, Store};
+use sha2::{Digest, Sha256};
 use tendermint_proto::google::protobuf::Duration;
 use tendermint_proto::v0_38::types::{
     BlockIdFlag, BlockParams, ConsensusParams, EvidenceParams, ValidatorParams,
@@ -35,14 +42,31 @@ use crate::convert::{
 };
 use crate::proto::response_process_proposal::ProposalStatus;
 use crate::proto::{self, CommitInfo, Misbehavior, MisbehaviorType, VoteInfo};
+use crate::uncommitted::UncommittedBlock;
 
 type NodeLedger = Ledger<DurableState>;
 
 /// Connection to an application that is at the height of the ledger.
 pub struct ExternalApp {
     client: Client,
-    /// Codes that `CheckTx` has returned since the last commit. An application may reject a second check.
-    check_codes: BTreeMap<TransactionId, u32>,
+    uncommitted: UncommittedBlock,
+    block_gas_max: u64,
+    /// Results that `CheckTx` has returned since the last commit. An application may reject a second check.
+    checks: BTreeMap<TransactionId, Result<u64, EvictionReason>>,
+}
+
+/// Settings of an application.
+pub struct AppSettings<'a> {
+    /// Its address: `tcp://HOST:PORT` or `unix://PATH`.
+    pub address: &'a str,
+    /// Time for which the node waits until it accepts connections.
+    pub connect_timeout: std::time::Duration,
+    /// Its section of the genesis document.
+    pub application: &'a AbciApplication,
+    /// Its genesis state.
+    pub state: Vec<u8>,
+    /// File in which the node records the block that waits for `Commit`.
+    pub record_file: &'a Path,
 }
 
 /// Error that stops the node. The operator must act.
@@ -61,6 +85,24 @@ pub enum AppError {
         /// Height of the node.
         node: Height,
     },
+    /// The genesis document names another application.
+    #[error(
+        "the ABCI application calls itself {found:?}, but the genesis document names {expected:?}; check consensus.app"
+    )]
+    WrongName {
+        /// Name in the genesis document.
+        expected: String,
+        /// Name from `Info`.
+        found: String,
+    },
+    /// The application has executed a block on its own uncommitted results.
+    #[error(
+        "the ABCI application has other results for block {0} than before the node stopped; nothing is recorded, so restart the application, then the node"
+    )]
+    ExecutedTwice(Height),
+    /// The record of the uncommitted block cannot be read or written.
+    #[error("cannot use the record of the ABCI application's uncommitted block: {0}")]
+    Record(#[from] io::Error),
     /// The node cannot replay a block.
     #[error(
         "the ABCI application needs block {0}, which this node has pruned; restore a newer copy of the application's data"
@@ -97,21 +139,46 @@ pub enum AppError {
 
 impl ExternalApp {
     /// Brings an application to the height of the ledger: initializes it if it is new, and replays the blocks that it
-    /// lacks. `app_state` is its genesis state.
+    /// lacks.
     pub async fn handshake(
-        client: Client,
-        (genesis, app_state): (&Genesis, Vec<u8>),
+        settings: AppSettings<'_>,
+        genesis: &Genesis,
         (ledger, store): (&NodeLedger, &Store),
     ) -> Result<Self, AppError> {
+        let connect = || Client::connect(settings.address, settings.connect_timeout);
+        let (mut client, mut uncommitted) = (
+            connect().await?,
+            UncommittedBlock::open(settings.record_file)?,
+        );
+        let height = Height::new(ledger.info().height.get() + 1);
+        while uncommitted.is_in_doubt(height, client.instance.as_deref()) {
+            tracing::error!(%height, record = %settings.record_file.display(), "the node has stopped while the ABCI application executed a block, which ABCI cannot undo; restart the application, and the node continues. If a proxy hides the restart, delete the record after it, and restart the node");
+            client.closed().await;
+            client = connect().await?;
+            // On another machine, a closed connection is the only sign of a restart.
+            if !uncommitted.can_tell_instances(client.instance.as_deref()) {
+                uncommitted.clear()?;
+            }
+        }
         let mut app = Self {
             client,
-            check_codes: BTreeMap::new(),
+            uncommitted,
+            block_gas_max: settings.application.block_gas_max,
+            checks: BTreeMap::new(),
         };
         let request = proto::RequestInfo {
             abci_version: "2.0.0".to_owned(),
             ..Default::default()
         };
         let info = app.client.info(request).await?;
+        // Some applications return nothing, or statistics in JSON, instead of a name.
+        let expected = settings.application.name.to_string();
+        if !info.data.is_empty() && !info.data.starts_with('{') && info.data != expected {
+            return Err(AppError::WrongName {
+                expected,
+                found: info.data,
+            });
+        }
         let (height, node) = (to_height(info.last_block_height), ledger.info().height);
         if height > node {
             return Err(AppError::Ahead { app: height, node });
@@ -123,7 +190,7 @@ impl ExternalApp {
             Err(error) => Err(error.into()),
         };
         if height < Height::FIRST {
-            app.init_chain(genesis, app_state).await?;
+            app.init_chain(genesis, settings.state).await?;
         } else {
             check_hash(height, &info.last_block_app_hash)?;
         }
@@ -143,13 +210,19 @@ impl ExternalApp {
         let consensus_params = ConsensusParams {
             block: Some(BlockParams {
                 max_bytes: block_bytes_max(genesis),
-                max_gas: -1,
+                max_gas: to_i64(self.block_gas_max),
             }),
             evidence: Some(EvidenceParams {
                 max_age_num_blocks: to_i64(genesis.parameters().evidence_age_blocks_max.get()),
                 max_age_duration: Some(Duration {
-                    seconds: 0,
-                    nanos: 1,
+                    seconds: to_i64(
+                        genesis
+                            .parameters()
+                            .evidence_period(None)
+                            .get()
+                            .div_ceil(1_000),
+                    ),
+                    nanos: 0,
                 }),
                 max_bytes: EVIDENCE_BYTES_MAX,
             }),
@@ -171,30 +244,41 @@ impl ExternalApp {
         is_same.then_some(()).ok_or(AppError::WrongValidators)
     }
 
-    /// Runs `CheckTx` on the transactions for the application. Returns those that it rejects.
-    pub async fn check_transactions<'a>(
+    /// Returns the maximum gas of a block.
+    pub const fn block_gas_max(&self) -> u64 {
+        self.block_gas_max
+    }
+
+    /// Runs `CheckTx` on a transaction for the application. Returns the gas that it wants, or why no block takes it.
+    pub async fn check_transaction(
         &mut self,
-        candidates: impl Iterator<Item = &'a Transaction>,
-    ) -> Result<Vec<(TransactionId, FailureCode)>, AppError> {
-        let mut rejected = Vec::new();
-        for (id, tx) in app_transactions(candidates) {
-            if !self.check_codes.contains_key(&id) {
-                let response = self
-                    .client
-                    .check_tx(proto::RequestCheckTx {
-                        tx,
-                        ..Default::default()
-                    })
-                    .await?;
-                if response.code != 0 {
-                    log_failure(id, response.code, &response.log);
-                }
-                self.check_codes.insert(id, response.code);
-            }
-            let code = self.check_codes[&id];
-            rejected.extend((code != 0).then_some((id, FailureCode::new(code))));
+        transaction: &Transaction,
+    ) -> Result<Result<u64, EvictionReason>, AppError> {
+        let id = transaction.id();
+        if let Some(result) = self.checks.get(&id) {
+            return Ok(*result);
         }
-        Ok(rejected)
+        let tx = Bytes::copy_from_slice(app_transaction(&transaction.body).unwrap_or_default());
+        let response = self
+            .client
+            .check_tx(proto::RequestCheckTx {
+                tx,
+                ..Default::default()
+            })
+            .await?;
+        let result = if response.code == 0 {
+            u64::try_from(response.gas_wanted)
+                .ok()
+                .filter(|gas| *gas <= self.block_gas_max)
+                .ok_or(EvictionReason::GasAboveBlock)
+        } else {
+            log_failure(id, response.code, &response.log);
+            Err(EvictionReason::Application {
+                code: FailureCode::new(response.code),
+            })
+        };
+        self.checks.insert(id, result);
+        Ok(result)
     }
 
     /// Runs `PrepareProposal`. Returns the candidates without those that the application drops, in its order, and
@@ -274,8 +358,13 @@ impl ExternalApp {
         ledger: &NodeLedger,
         block: &Block,
     ) -> Result<AppResults, AppError> {
-        let response = self.execute(ledger, block).await?;
         let height = block.header.height;
+        self.uncommitted
+            .on_request(height, self.client.instance.as_deref())?;
+        let response = self.execute(ledger, block).await?;
+        if !self.uncommitted.on_response(results_hash(&response))? {
+            return Err(AppError::ExecutedTwice(height));
+        }
         let invalid = |problem: String| AppError::InvalidResponse { height, problem };
         let transactions = app_transactions(block.transactions.iter());
         if response.tx_results.len() != transactions.len() {
@@ -304,7 +393,7 @@ impl ExternalApp {
 
     /// Runs `Commit`. The block must be durable in the store.
     pub async fn commit(&mut self) -> Result<(), AppError> {
-        self.check_codes.clear();
+        self.checks.clear();
         self.client.commit(proto::RequestCommit {}).await?;
         Ok(())
     }
@@ -319,6 +408,29 @@ impl ExternalApp {
             .finalize_block(finalize_request(ledger, block)?)
             .await?)
     }
+}
+
+/// Hashes the parts of a response that the chain records.
+fn results_hash(response: &proto::ResponseFinalizeBlock) -> [u8; blake3::OUT_LEN] {
+    let codes = response
+        .tx_results
+        .iter()
+        .map(|result| proto::ExecTxResult {
+            code: result.code,
+            ..Default::default()
+        });
+    let recorded = proto::ResponseFinalizeBlock {
+        tx_results: codes.collect(),
+        validator_updates: response.validator_updates.clone(),
+        app_hash: response.app_hash.clone(),
+        ..Default::default()
+    };
+    blake3::hash(&recorded.encode_to_vec()).into()
+}
+
+/// Returns the hash by which a genesis document names the state of an application.
+pub fn app_state_hash(state: &[u8]) -> Hash {
+    Hash::new(Sha256::digest(state).into())
 }
 
 fn log_failure(transaction: TransactionId, code: u32, message: &str) {

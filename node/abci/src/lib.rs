@@ -22,12 +22,14 @@ mod ledger_app;
 mod server;
 pub mod snapshot;
 mod text_fields;
+mod uncommitted;
 
 pub use client::{Client, ClientError};
 pub use cometbft_home::{cometbft_genesis, cometbft_validator_key};
 pub use convert::consensus_address;
-pub use external_app::{AppError, ExternalApp};
+pub use external_app::{AppError, AppSettings, ExternalApp, app_state_hash};
 pub use ledger_app::{LedgerApp, LedgerAppError, check_init_chain, check_tx_error};
-pub use server::{PendingRequest, serve};
+pub use server::{PendingRequest, dispatch, serve};
+pub use tendermint_abci::Application;
 /// Messages of ABCI.
 pub use tendermint_proto::v0_38::abci as proto;

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use tendermint_abci::Application;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
@@ -78,4 +79,39 @@ async fn serve_connection(
         stream.write_all(&encode_response(response)).await?;
     }
     Ok(())
+}
+
+/// Passes a request to an application. The server of `tendermint-abci` does the same, but bounds neither messages nor
+/// connections.
+pub fn dispatch(app: &impl Application, request: request::Value) -> response::Value {
+    use request::Value as Request;
+    use response::Value as Response;
+    match request {
+        Request::Flush(_) => Response::Flush(app.flush()),
+        Request::Commit(_) => Response::Commit(app.commit()),
+        Request::ListSnapshots(_) => Response::ListSnapshots(app.list_snapshots()),
+        Request::Echo(request) => Response::Echo(app.echo(request)),
+        Request::Info(request) => Response::Info(app.info(request)),
+        Request::InitChain(request) => Response::InitChain(app.init_chain(request)),
+        Request::Query(request) => Response::Query(app.query(request)),
+        Request::CheckTx(request) => Response::CheckTx(app.check_tx(request)),
+        Request::OfferSnapshot(request) => Response::OfferSnapshot(app.offer_snapshot(request)),
+        Request::LoadSnapshotChunk(request) => {
+            Response::LoadSnapshotChunk(app.load_snapshot_chunk(request))
+        }
+        Request::ApplySnapshotChunk(request) => {
+            Response::ApplySnapshotChunk(app.apply_snapshot_chunk(request))
+        }
+        Request::PrepareProposal(request) => {
+            Response::PrepareProposal(app.prepare_proposal(request))
+        }
+        Request::ProcessProposal(request) => {
+            Response::ProcessProposal(app.process_proposal(request))
+        }
+        Request::ExtendVote(request) => Response::ExtendVote(app.extend_vote(request)),
+        Request::VerifyVoteExtension(request) => {
+            Response::VerifyVoteExtension(app.verify_vote_extension(request))
+        }
+        Request::FinalizeBlock(request) => Response::FinalizeBlock(app.finalize_block(request)),
+    }
 }

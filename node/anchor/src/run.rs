@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pyralog_api::{Hex, PyralogClient as _, Subject, TransactionStatus, WaitFor};
-use pyralog_chain::fees::fee_limit;
+use pyralog_chain::fees::{default_tip, fee_limit};
 use pyralog_chain::transaction_compute;
 use pyralog_primitives::action::{Action, Writers};
 use pyralog_primitives::codec::{Canonical as _, List, Version};
@@ -152,6 +152,7 @@ impl Chain {
             actions: List::new(actions).expect("two actions are few"),
             work: None,
         };
+        body.tip = default_tip(&body, status.suggested_tip);
         body.fee_max = fee_limit(&body, status.base_fee).unwrap_or(Amount::MAX);
         if account.balance < body.fee_max {
             return Err(AnchoringError::InsufficientBalance {

@@ -115,7 +115,7 @@ pub(crate) const METHODS: &[Method] = &[
         &[required::<Hash>("seal_hash", "seal hash of the job: 64 hex digits"), required::<WorkNonce>("nonce", "solution: a decimal number as a string")],
         "true if the nonce solves a recent job"),
     method::<NodeStatus>("pyralog_status", "Returns the status of the node.", &[],
-        "{version, chain_id, genesis, consensus, finality, head_height, height, block, time, state_root, oldest, syncing, peers, pending, base_fee, validator}"),
+        "{version, chain_id, genesis, consensus, finality, head_height, height, block, time, state_root, oldest, syncing, peers, pending, base_fee, suggested_tip, validator}"),
     method::<HealthView>("pyralog_health", "Returns the results of the health checks.", &[],
         "{checks: [{name, status, detail}], time}"),
     method::<BlockView>("pyralog_block", "Returns a block and its quorum certificate; the last block if no height is given.",

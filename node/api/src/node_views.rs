@@ -48,6 +48,8 @@ pub struct NodeStatus {
     pub pending: u32,
     /// Base fee per byte and per compute unit in the next block.
     pub base_fee: Amount,
+    /// Tip per byte and per compute unit that a client should offer; 0 unless blocks are full.
+    pub suggested_tip: Amount,
     /// Validator address of this node, if it is a validator.
     pub validator: Option<Address>,
 }

@@ -260,7 +260,7 @@ settings! {
     /// Application that consensus drives, and checks before a validator signs.
     consensus: ConsensusSettings {
         /// `ledger`, or an ABCI application beside it: `abci:tcp://HOST:PORT` or
-        /// `abci:unix://PATH`. All nodes of a network must run the same application.
+        /// `abci:unix://PATH`. The genesis document names the application.
         app: String = "ledger", ANY;
         /// File with the genesis state of the ABCI application, which `InitChain` passes
         /// to it: the `app_state` of a genesis file of `CometBFT`.
@@ -320,10 +320,11 @@ settings! {
     /// Blocks that are not final yet.
     ledger: LedgerSettings {
         /// Memory for these blocks and their state changes. The node needs at least
-        /// 321MiB plus `block_bytes_max` of the genesis document, and does not start with
-        /// less. The default is enough for every network.
-        memory_max: ByteCount = "512MiB",
+        /// 321MiB plus `block_bytes_max` of the genesis document, and about 5GiB where the
+        /// chain forks; it does not start with less. 0B selects that minimum.
+        memory_max: ByteCount = "0B",
             at_least(321 * MIB, "the largest blocks of the network do not fit")
-                .at_most(TIB, "no machine has the memory");
+                .at_most(TIB, "no machine has the memory")
+                .or_zero();
     }
 }

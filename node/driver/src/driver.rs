@@ -71,6 +71,10 @@ pub struct Driver<E, S, D> {
     /// Set if the validator signs nothing at this height, because the log has lost
     /// records of it or cannot be written.
     is_abstaining: bool,
+    /// Last height that the engine has started with all its records.
+    attended_height: Option<Height>,
+    /// Set if that was so at the previous height.
+    has_attended_parent: bool,
     /// Rounds that the log of the current height discards.
     discarded_rounds: Option<DiscardedRounds>,
     /// Set if the mempool has reported pending transactions.
@@ -168,6 +172,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             stage: Stage::Waiting,
             startup_sync: None,
             is_abstaining: false,
+            attended_height: None,
+            has_attended_parent: false,
             discarded_rounds: None,
             has_pending: false,
             durable_height: durable,
@@ -447,5 +453,5 @@ fn replay_to_guard<S: Signer, D: Disk>(
     for statement in intents {
         signer.restore(statement).map_err(Halt::Signer)?;
     }
-    Ok(())
+    signer.sync().map_err(Halt::Signer)
 }

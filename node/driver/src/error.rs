@@ -152,6 +152,16 @@ pub enum Warning {
         /// The height that cannot be decided by this node.
         height: Height,
     },
+    /// Only mined blocks confirm the next block, and the node does not know whether the validators had stalled.
+    #[error(
+        "block {height} has only mined blocks on top, and this node has not seen the validators stall, so it does not \
+         finalize it. Connect to more peers; if the stall is real, get the id of a block up to 16,000 heights later from a \
+         source that you trust, and pass it with --fallback-checkpoint"
+    )]
+    UnwitnessedFallback {
+        /// Height of the block.
+        height: Height,
+    },
     /// There is evidence that a validator double-signed.
     #[error("validator {} double-signed at height {}", .0.validator, .0.height)]
     Offence(Offence),

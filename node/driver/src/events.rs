@@ -10,9 +10,9 @@ use pyralog_primitives::block::{Block, Header};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::vote::{Evidence, Offence};
+use pyralog_primitives::vote::{Evidence, Offence, Vote};
 use pyralog_primitives::{
-    BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, ShortId,
+    Address, BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, ShortId,
     SignedTransactionId,
 };
 use pyralog_sync::{BlocksResponse, RequestId, VerifiedResponse};
@@ -34,6 +34,8 @@ pub struct Settings {
     pub is_miner: bool,
     /// Rounds that the operators have agreed to discard.
     pub discarded_rounds: Option<DiscardedRounds>,
+    /// Mined block that the operator vouches for, in a fallback that the node has not witnessed.
+    pub fallback_checkpoint: Option<BlockId>,
 }
 
 /// Input of the next height.
@@ -55,8 +57,10 @@ pub struct HeightContext {
     pub consensus: Consensus,
     /// Era of this height.
     pub era: Era,
-    /// Last height before a scheduled change of the consensus.
-    pub consensus_until: Option<Height>,
+    /// Last height before a scheduled upgrade or change of the consensus.
+    pub era_end: Option<Height>,
+    /// Validators that the certificate of the previous block lacks, if that counts as downtime.
+    pub absent_voters: Vec<Address>,
 }
 
 impl HeightContext {
@@ -171,6 +175,9 @@ pub enum Command {
         /// Set to build a block without transactions.
         is_empty: bool,
     },
+    /// Adds the precommit of this validator to the certificate that its next block includes. It must keep its order
+    /// with [`Command::Build`].
+    AddOwnVote(Vote),
     /// Executes a block. The host responds with [`Event::Checked`].
     Check(FullBlock),
     /// Builds a block that needs a seal. The host responds with [`Event::BuiltUnsealed`]. This command and the

@@ -2,19 +2,21 @@
 //!
 //! A node runs it on a separate thread, so that voting continues during execution.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_chain::abci::AppResults;
 use pyralog_chain::{
-    Application, BlockDraft, CheckError, FinalizeError as LedgerError, FullBlock, InvalidBlock,
-    Ledger, Proposal, ProvableState, Rules, StateReader, TransactionSource,
+    Application, BlockDraft, CheckError, ExecutionOutput, FinalizeError as LedgerError, FullBlock,
+    InvalidBlock, Ledger, Proposal, ProvableState, Rules, StateReader, TransactionSource,
 };
 use pyralog_forks::{Draft, LastFinal};
+use pyralog_genesis::MembershipKind;
 use pyralog_primitives::block::{Block, Seal};
-use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::certificate::{Certificate, Signers};
+use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::state::{ChainState, StateKey};
-use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::vote::{Evidence, Vote};
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{Address, Amount, BlockId, Height, TimestampMs};
 
@@ -52,8 +54,6 @@ pub struct FinalizedBlock {
     pub batch: CommitBatch,
     /// State that can be proved with the header of this block.
     pub provable: Option<ProvableState>,
-    /// Base fee of the next block.
-    pub base_fee: Amount,
     /// Parameters and validators after this block.
     pub rules: Rules,
     /// Input of the next height.
@@ -91,9 +91,6 @@ pub enum FinalizeError<E: std::error::Error> {
     /// The ledger rejected the block or its certificate.
     #[error(transparent)]
     Ledger(LedgerError<E>),
-    /// The state cannot be read.
-    #[error(transparent)]
-    Read(BuildError<E>),
 }
 
 /// Result of validating a block: the error names the rule that it breaks.
@@ -144,9 +141,8 @@ impl<R: StateReader> Executor<R> {
             parent,
             consensus: schedule.current,
             era: rules.era(),
-            consensus_until: schedule
-                .scheduled
-                .and_then(|change| change.height.previous()),
+            era_end: rules.config.era_end(),
+            absent_voters: self.absent_voters(),
             height: height.expect("a block each nanosecond reaches the last height in 584 years"),
             parent_has_transactions: last.is_some_and(|block| !block.transactions.is_empty()),
             validators: Arc::new(sets.current.clone()),
@@ -157,6 +153,73 @@ impl<R: StateReader> Executor<R> {
                 .map(Evidence::offence)
                 .collect(),
         }
+    }
+
+    fn absent_voters(&self) -> Vec<Address> {
+        let rules = self.ledger.rules();
+        let has_staking = rules
+            .config
+            .membership
+            .as_ref()
+            .is_some_and(|one| one.kind() == MembershipKind::Stake);
+        let Some(LastBlock {
+            certificate: Certificate::Quorum { signers, .. },
+            ..
+        }) = self.last_block.as_ref().filter(|_| has_staking)
+        else {
+            return Vec::new();
+        };
+        let set = &rules.validators.last;
+        set.indexes()
+            .filter(|index| !signers.contains(*index))
+            .filter_map(|index| set.address(index))
+            .collect()
+    }
+
+    /// Adds a precommit with a valid signature to the certificate that the next block includes, if it belongs there.
+    pub fn add_vote(&mut self, vote: Vote) {
+        let Some(LastBlock { certificate, .. }) = &mut self.last_block else {
+            return;
+        };
+        let Rules {
+            genesis,
+            validators,
+            ..
+        } = self.ledger.rules();
+        if vote.sign_bytes(*genesis) != certificate.sign_bytes(*genesis) {
+            return;
+        }
+        let votes = certificate
+            .votes(&validators.last)
+            .into_iter()
+            .chain([vote]);
+        let votes: BTreeMap<_, _> = votes.map(|vote| (vote.validator, vote.signature)).collect();
+        if let Certificate::Quorum {
+            signers,
+            signatures,
+            ..
+        } = certificate
+        {
+            let ordered = validators
+                .last
+                .iter()
+                .filter_map(|member| votes.get(&member.key.address()));
+            *signatures =
+                List::new(ordered.copied().collect()).expect("a set has at most as many members");
+            *signers = Signers::of(&validators.last, |member| {
+                votes.contains_key(&member.key.address())
+            });
+        }
+    }
+
+    /// Returns the results of the last block of a valid branch, and the rules after it.
+    pub fn effects(
+        &mut self,
+        branch: &[Arc<Block>],
+    ) -> Result<(&ExecutionOutput, &Rules), CheckError<R::Error>> {
+        self.restore_branch(branch)?;
+        self.ledger
+            .effects(&branch.last().map_or(BlockId::ZERO, |block| block.id()))
     }
 
     /// Returns the base fee of the next block.
@@ -192,6 +255,7 @@ impl<R: StateReader> Executor<R> {
             parent_certificate: certificate.cloned(),
             evidence: template.evidence,
             seal: Seal::Empty,
+            attestations: None,
         };
         let proposal = self.ledger.prepare_proposal(&parent, draft, transactions);
         proposal.map_err(BuildError::OwnBlockRejected)
@@ -219,6 +283,7 @@ impl<R: StateReader> Executor<R> {
             parent_certificate: certificate.filter(is_of_parent).cloned(),
             evidence,
             seal: draft.seal,
+            attestations: draft.attestations.clone(),
         };
         let proposal = self
             .ledger
@@ -306,7 +371,6 @@ impl<R: StateReader> Executor<R> {
         Ok(FinalizedBlock {
             batch,
             provable: self.ledger.provable().cloned(),
-            base_fee: self.base_fee().map_err(FinalizeError::Read)?,
             rules: self.ledger.rules().clone(),
             next: self.next_height_context(),
         })

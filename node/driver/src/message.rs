@@ -181,6 +181,8 @@ impl CompactBlock {
             header: self.header.clone(),
             transactions: List::new(transactions).expect("the list of ids has the same limit"),
             evidence: self.evidence.clone(),
+            // Only sealed blocks have them, and those travel whole.
+            attestations: None,
             parent_certificate: self.parent_certificate.clone(),
         }
     }

@@ -2,7 +2,7 @@
 
 use pyralog_consensus::{Position, Statement};
 use pyralog_disk::{Disk, DiskError};
-use pyralog_guard::{AttestationGuard, Guard, GuardError, SigningRoot};
+use pyralog_guard::{AttestationGuard, Guard, GuardError, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{Address, GenesisHash, Height, SecretKey, Signature};
@@ -19,8 +19,8 @@ pub trait Signer {
     /// Signs a link; `None` if the slashing protection refuses.
     fn attest(&mut self, link: &Link) -> Result<Option<Signature>, SignError>;
 
-    /// Signs the header of a block for a slot; `None` if the key may not take part in proof of stake.
-    fn sign_slot(&mut self, header: &Header) -> Option<Signature>;
+    /// Signs the header of a block for a slot; `None` if the slashing protection refuses.
+    fn sign_slot(&mut self, header: &Header) -> Result<Option<Signature>, SignError>;
 
     /// Restores the intent to sign a statement from the log.
     fn restore(&mut self, statement: &Statement) -> Result<(), SignError>;
@@ -103,6 +103,13 @@ impl<D: Disk> LocalSigner<D> {
         }
     }
 
+    /// Returns the latest signatures under proof of stake; `None` if the key takes no part in it.
+    pub fn stake_watermark(&self) -> Option<StakeWatermark> {
+        self.attestation_guard
+            .as_ref()
+            .map(AttestationGuard::watermark)
+    }
+
     /// Adds the guard without which the key takes no part in proof of stake.
     #[must_use]
     pub fn with_attestation_guard(mut self, guard: AttestationGuard<D>) -> Self {
@@ -133,10 +140,14 @@ impl<D: Disk> Signer for LocalSigner<D> {
         Ok(is_approved.then(|| self.key.sign(&link.sign_bytes(self.genesis))))
     }
 
-    fn sign_slot(&mut self, header: &Header) -> Option<Signature> {
-        self.attestation_guard
-            .as_ref()
-            .map(|_| self.key.sign(&header.slot_sign_bytes()))
+    fn sign_slot(&mut self, header: &Header) -> Result<Option<Signature>, SignError> {
+        let Some(guard) = &mut self.attestation_guard else {
+            return Ok(None);
+        };
+        let is_approved = guard
+            .approve_slot(header.time)
+            .map_err(SignError::GuardWriteFailed)?;
+        Ok(is_approved.then(|| self.key.sign(&header.slot_sign_bytes())))
     }
 
     fn restore(&mut self, statement: &Statement) -> Result<(), SignError> {

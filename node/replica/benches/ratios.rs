@@ -164,6 +164,7 @@ fn finalize_block(replica: &mut Replica, transactions: Vec<Transaction>) -> Comm
         proposer: validator().public_key().address(),
         parent_certificate: (parent != BlockId::ZERO).then(|| certificate(height, parent)),
         evidence: Vec::new(),
+        attestations: None,
     };
     let mut transactions = transactions.into_iter();
     let proposal = replica
@@ -212,6 +213,7 @@ fn genesis() -> Genesis {
             possession: validator().sign(&SignBytes::proof_of_possession(chain_id, &public_key)),
         }],
         bootstrap: Vec::new(),
+        application: None,
     };
     Genesis::new(parts).expect("the genesis is valid")
 }

@@ -89,7 +89,7 @@ pub enum OpenError {
 impl Replica {
     /// Opens the chain in a directory, or creates it from the genesis. `memory_max` limits
     /// the memory of blocks that are not durable; it must be at least
-    /// [`pyralog_chain::memory_min`].
+    /// [`pyralog_chain::memory_min`]; zero selects that.
     pub fn open(
         dir: &Path,
         genesis: &Genesis,
@@ -104,11 +104,6 @@ impl Replica {
         if let Some(bytes) = bound.and_then(|bound| bound.get().try_into().ok()) {
             largest.block_bytes_max = ByteCount::new(bytes);
         }
-        let min = memory_min(&largest);
-        if memory_max < min {
-            let given = memory_max;
-            return Err(OpenError::LowMemory { given, min });
-        }
         let store = Store::open(dir, genesis.hash(), options)?;
         if store.head().is_none() {
             let state = genesis_state(genesis);
@@ -122,7 +117,19 @@ impl Replica {
         let store = Arc::new(store);
         let durable = DurableState(Arc::clone(&store));
         let rules = Rules::load(genesis, &durable)?;
-        let ledger = |tip| Ledger::new(tip, durable, memory_max);
+        let schedule = &rules.config.consensus;
+        let next = schedule
+            .scheduled
+            .map_or(schedule.current, |change| change.consensus);
+        let min =
+            memory_min(&largest, schedule.current.kind()).max(memory_min(&largest, next.kind()));
+        if memory_max.get() > 0 && memory_max < min {
+            return Err(OpenError::LowMemory {
+                given: memory_max,
+                min,
+            });
+        }
+        let ledger = |tip| Ledger::new(tip, durable, memory_max.max(min));
         let ledger = if head.height.get() == 0 {
             ledger(Tip::genesis(genesis, tree))
         } else {

@@ -336,7 +336,7 @@ fn import(
         replica
             .ledger
             .rules()
-            .check_certificate(&batch.certificate, header.time)
+            .check_certificate(&batch.certificate, header)
             .map_err(invalid)?;
     }
     Ok(())

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use pyralog_chain::{Application, BlockDraft};
 use pyralog_genesis::{
-    Account, Consensus, Genesis, GenesisParts, GenesisValidator, Parameters, SoloTiming,
+    Account, Consensus, ConsensusKind, Genesis, GenesisParts, GenesisValidator, Parameters,
+    SoloTiming,
 };
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
 use pyralog_primitives::block::Seal;
@@ -54,6 +55,7 @@ fn genesis() -> Genesis {
             possession: key(9).sign(&SignBytes::proof_of_possession(CHAIN, &public_key)),
         }],
         bootstrap: Vec::new(),
+        application: None,
     })
     .unwrap()
 }
@@ -82,6 +84,7 @@ fn add(replica: &mut Replica, transactions: Vec<Transaction>) -> CommitBatch {
         proposer: key(9).public_key().address(),
         parent_certificate: (parent != BlockId::ZERO).then(|| certificate(height, parent)),
         evidence: Vec::new(),
+        attestations: None,
     };
     let mut transactions = transactions.into_iter();
     let proposal = replica
@@ -274,7 +277,12 @@ fn replica_refuses_memory_limit_below_largest_blocks() {
         let memory_max = ByteCount::new(memory_max);
         Replica::open(directory.path(), &genesis(), Options::default(), memory_max)
     };
-    let min = pyralog_chain::memory_min(genesis().parameters()).get();
+    let min = pyralog_chain::memory_min(genesis().parameters(), ConsensusKind::Solo).get();
+    assert!(open(0).is_ok());
+    assert!(
+        pyralog_chain::memory_min(genesis().parameters(), ConsensusKind::Pos).get()
+            > 64 * pyralog_chain::BLOCK_WRITE_BYTES_MAX.get()
+    );
     let Err(error) = open(min - 1) else {
         panic!("opened with too little memory");
     };

@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpStream};
 
 use pyralog_consensus::{Position, Statement};
-use pyralog_guard::{GuardError, SigningRoot};
+use pyralog_guard::{GuardError, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{GenesisHash, PublicKey, SignBytes, Signature};
@@ -56,6 +56,7 @@ pub struct Client {
     validator: PublicKey,
     /// Records of the guard after the last statement of this client.
     records: Vec<GuardRecord>,
+    stake_watermark: StakeWatermark,
 }
 
 impl Client {
@@ -68,6 +69,7 @@ impl Client {
             channel: Some(channel),
             validator: response.validator,
             records: response.records,
+            stake_watermark: response.stake_watermark,
         })
     }
 
@@ -86,6 +88,11 @@ impl Client {
         self.records
             .iter()
             .map(|record| (record.position(), record.root()))
+    }
+
+    /// Returns the latest signatures under proof of stake, as of the last response.
+    pub const fn stake_watermark(&self) -> StakeWatermark {
+        self.stake_watermark
     }
 
     /// Signs a vote or a proposal.
@@ -114,7 +121,8 @@ impl Client {
         )
     }
 
-    /// Signs the header of a block for a slot; `None` if it belongs to another network or proposer.
+    /// Signs the header of a block for a slot; `None` if it belongs to another network or proposer, or the
+    /// slashing protection refuses.
     pub fn sign_slot(&mut self, header: &Header) -> Result<Option<Signature>, ClientError> {
         self.request_signature(
             &Request::SignBlock(Box::new(header.clone())),
@@ -164,6 +172,7 @@ impl Client {
             verified.map_err(|_| ChannelError::InvalidMessage)?;
         }
         self.channel = Some(channel);
+        self.stake_watermark = response.stake_watermark;
         Ok(response)
     }
 

@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::{Position, Statement, Step};
-use pyralog_guard::{SignedPosition, SigningRoot};
+use pyralog_guard::{SignedPosition, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{Hash, Height, PublicKey, Round, Signature};
@@ -29,6 +29,7 @@ pub(crate) struct Response {
     pub(crate) validator: PublicKey,
     /// Records of the last round of the guard after the request, in order.
     pub(crate) records: Vec<GuardRecord>,
+    pub(crate) stake_watermark: StakeWatermark,
     pub(crate) outcome: Outcome,
 }
 

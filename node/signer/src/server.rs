@@ -14,7 +14,7 @@ use pyralog_guard::{
     SigningRoot, guard_path,
 };
 use pyralog_primitives::attestation::Link;
-use pyralog_primitives::{GenesisHash, PublicKey, SecretKey, SignBytes};
+use pyralog_primitives::{BlockId, GenesisHash, PublicKey, SecretKey, SignBytes};
 
 use crate::channel::{Channel, ChannelError, Side, TIMEOUT, Token};
 use crate::message::{GuardRecord, Outcome, Request, Response};
@@ -52,6 +52,8 @@ pub struct Server {
     attestation_guard: AttestationGuard<FileDisk>,
     /// Last approved link. The node repeats its request if the response was lost.
     last_link: Option<Link>,
+    /// Last approved block, for the same reason.
+    last_block: Option<BlockId>,
     /// The only node key that may identify as this validator; `None` admits any.
     node_key: Option<PublicKey>,
 }
@@ -84,6 +86,7 @@ impl Server {
             guard,
             attestation_guard: AttestationGuard::open(attestations, genesis, address)?,
             last_link: None,
+            last_block: None,
             node_key: None,
         })
     }
@@ -110,6 +113,7 @@ impl Server {
                 Ok(outcome) => drop(reply.send(Response {
                     validator: self.key.public_key(),
                     records: self.records(),
+                    stake_watermark: self.attestation_guard.watermark(),
                     outcome,
                 })),
                 Err(error) => return error,
@@ -141,7 +145,10 @@ impl Server {
             Request::SignBlock(header) => {
                 let is_own =
                     header.genesis == self.genesis && header.proposer == self.guard.address();
-                is_own.then(|| header.slot_sign_bytes())
+                if is_own && self.attestation_guard.approve_slot(header.time)? {
+                    self.last_block = Some(header.id());
+                }
+                (self.last_block == Some(header.id())).then(|| header.slot_sign_bytes())
             }
             Request::SignNodeKey(node) => {
                 let is_allowed = self.node_key.is_none_or(|allowed| allowed == *node);

@@ -4,25 +4,29 @@
 //! The mempool of `CometBFT` only gossips them.
 
 use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pyralog_abci::proto::response_offer_snapshot::Result as OfferResult;
 use pyralog_abci::proto::response_verify_vote_extension::VerifyStatus;
-use pyralog_abci::proto::{self, request::Value as Request, response::Value as Response};
-use pyralog_abci::{LedgerApp, PendingRequest, check_init_chain, check_tx_error};
+use pyralog_abci::proto::{self, request::Value as Request};
+use pyralog_abci::{
+    Application, LedgerApp, PendingRequest, check_init_chain, check_tx_error, dispatch,
+};
 use pyralog_chain::mempool::Status;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Height, SignedTransactionId};
 use pyralog_replica::snapshot::SnapshotDir;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 
-use super::committer::{CommitRequest, Committer, chain_state};
-use super::execution::{mempool_update, update_metrics};
+use super::committer::{CommitRequest, Committer};
+use super::execution::update_metrics;
 use super::halt::Halt;
 use super::membership::{check_upgrade, log_rules};
-use crate::pool::{COMETBFT_SOURCE, PoolHandle, SubmitError, SubmitResult};
+use crate::pool::{COMETBFT_SOURCE, MempoolUpdate, PoolHandle, SubmitError, SubmitResult};
 
 /// Application side of a `CometBFT` node.
 pub(crate) struct AbciThread {
@@ -37,110 +41,47 @@ pub(crate) struct AbciThread {
 
 impl AbciThread {
     /// Responds to `first`, and then to further requests until the node stops.
-    pub(crate) async fn run(
-        mut self,
+    pub(crate) fn run(
+        self,
+        runtime: &Handle,
         (mut first, mut requests): (Option<PendingRequest>, mpsc::Receiver<PendingRequest>),
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), Halt> {
+        let app = LedgerApplication {
+            pool: self.pool.clone(),
+            runtime: runtime.clone(),
+            state: Arc::new(Mutex::new((self, None))),
+        };
         loop {
-            check_upgrade(&self.app.ledger().rules().config, self.skipped_upgrade)?;
+            app.with(|node| check_upgrade(&node.app.ledger().rules().config, node.skipped_upgrade));
+            app.check_halt()?;
             let next = async {
                 match first.take() {
                     None => requests.recv().await,
                     first => first,
                 }
             };
-            let pending = tokio::select! {
-                // Also completes if the sender is dropped.
-                _ = stop.wait_for(|stop| *stop) => None,
-                pending = next => pending,
-            };
+            let pending = runtime.block_on(async {
+                tokio::select! {
+                    // Also completes if the sender is dropped.
+                    _ = stop.wait_for(|stop| *stop) => None,
+                    pending = next => pending,
+                }
+            });
             let Some(PendingRequest { request, reply }) = pending else {
                 return Ok(());
             };
             // A receiver is gone if its connection has closed.
-            if let Request::CheckTx(request) = request {
-                let pool = self.pool.clone();
-                tokio::spawn(async move {
-                    let _ = reply.send(Response::CheckTx(
-                        check_transaction(&pool, &request.tx).await,
-                    ));
-                });
+            if matches!(request, Request::CheckTx(_)) {
+                // It waits for the verifier, and must not delay consensus.
+                let app = app.clone();
+                runtime.spawn_blocking(move || drop(reply.send(dispatch(&app, request))));
             } else {
-                let _ = reply.send(self.respond(request).await?);
+                let response = dispatch(&app, request);
+                app.check_halt()?;
+                let _ = reply.send(response);
             }
         }
-    }
-
-    async fn respond(&mut self, request: Request) -> Result<Response, Halt> {
-        Ok(match request {
-            Request::Info(_) => Response::Info(self.app.info()),
-            Request::InitChain(request) => {
-                check_init_chain(&self.genesis, &request)?;
-                Response::InitChain(self.app.init_chain())
-            }
-            Request::Query(request) => Response::Query(self.app.query(&request)?),
-            Request::PrepareProposal(request) => {
-                let base_fee = self.committer.feed.head().chain.base_fee;
-                let candidates = self.pool.candidates(base_fee).await;
-                Response::PrepareProposal(self.app.prepare_proposal(&request, candidates)?)
-            }
-            Request::ProcessProposal(request) => {
-                let verified = self.verified_ids(&request.txs).await;
-                Response::ProcessProposal(
-                    self.app
-                        .process_proposal(&request, &|id| verified.contains(id))?,
-                )
-            }
-            Request::FinalizeBlock(request) => {
-                let verified = self.verified_ids(&request.txs).await;
-                Response::FinalizeBlock(
-                    self.app
-                        .finalize_block(&request, &|id| verified.contains(id))?,
-                )
-            }
-            Request::Commit(_) => {
-                self.commit().await?;
-                Response::Commit(proto::ResponseCommit::default())
-            }
-            Request::ListSnapshots(_) => Response::ListSnapshots(proto::ResponseListSnapshots {
-                snapshots: pyralog_abci::snapshot::list(&self.snapshots),
-            }),
-            Request::LoadSnapshotChunk(request) => {
-                // An empty chunk tells the peer that the snapshot is gone.
-                let chunk = self
-                    .snapshots
-                    .read_chunk(Height::new(request.height), request.chunk)
-                    .unwrap_or_default();
-                Response::LoadSnapshotChunk(proto::ResponseLoadSnapshotChunk {
-                    chunk: chunk.into(),
-                })
-            }
-            Request::OfferSnapshot(_) => {
-                let store = self.committer.store.dir().display();
-                tracing::error!(%store, "state sync needs a node without a store; stop the node, and delete its store");
-                Response::OfferSnapshot(proto::ResponseOfferSnapshot {
-                    result: OfferResult::Abort.into(),
-                })
-            }
-            Request::ExtendVote(_) => Response::ExtendVote(proto::ResponseExtendVote::default()),
-            Request::VerifyVoteExtension(request) => {
-                let status = if request.vote_extension.is_empty() {
-                    VerifyStatus::Accept
-                } else {
-                    VerifyStatus::Reject
-                };
-                Response::VerifyVoteExtension(proto::ResponseVerifyVoteExtension {
-                    status: status.into(),
-                })
-            }
-            Request::ApplySnapshotChunk(_)
-            | Request::CheckTx(_)
-            | Request::Echo(_)
-            | Request::Flush(_) => Response::Exception(proto::ResponseException {
-                error: "unexpected request".to_owned(),
-            }),
-        })
     }
 
     /// Returns the transactions of a block whose signatures the mempool has verified.
@@ -167,7 +108,7 @@ impl AbciThread {
         log_rules(Some(&before), &rules, None);
         update_metrics(&self.committer.metrics, &batch, &rules.validators.last);
         self.pool
-            .update(mempool_update(&batch, chain_state(&batch).base_fee, &rules))
+            .update(MempoolUpdate::of_final(&batch, &rules))
             .await;
         self.committer.commit(CommitRequest {
             batch,
@@ -176,6 +117,149 @@ impl AbciThread {
         })?;
         self.app.on_durable();
         self.committer.prune(height)
+    }
+}
+
+/// The ledger behind the interface of `tendermint-abci`. Its methods block, and cannot fail: after an error they return
+/// an empty response, which [`Self::check_halt`] keeps from being sent.
+#[derive(Clone)]
+struct LedgerApplication {
+    state: Arc<Mutex<(AbciThread, Option<Halt>)>>,
+    pool: PoolHandle,
+    runtime: Handle,
+}
+
+impl LedgerApplication {
+    fn with<T: Default>(&self, respond: impl FnOnce(&mut AbciThread) -> Result<T, Halt>) -> T {
+        let (node, halt) = &mut *self
+            .state
+            .lock()
+            .expect("a panic ends the only thread that locks it");
+        respond(node)
+            .map_err(|error| *halt = Some(error))
+            .unwrap_or_default()
+    }
+
+    fn check_halt(&self) -> Result<(), Halt> {
+        self.state
+            .lock()
+            .expect("a panic ends the only thread that locks it")
+            .1
+            .take()
+            .map_or(Ok(()), Err)
+    }
+}
+
+impl Application for LedgerApplication {
+    fn info(&self, _: proto::RequestInfo) -> proto::ResponseInfo {
+        self.with(|node| Ok(node.app.info()))
+    }
+
+    fn init_chain(&self, request: proto::RequestInitChain) -> proto::ResponseInitChain {
+        self.with(|node| {
+            check_init_chain(&node.genesis, &request)?;
+            Ok(node.app.init_chain())
+        })
+    }
+
+    fn query(&self, request: proto::RequestQuery) -> proto::ResponseQuery {
+        self.with(|node| Ok(node.app.query(&request)?))
+    }
+
+    fn check_tx(&self, request: proto::RequestCheckTx) -> proto::ResponseCheckTx {
+        self.runtime
+            .block_on(check_transaction(&self.pool, &request.tx))
+    }
+
+    fn prepare_proposal(
+        &self,
+        request: proto::RequestPrepareProposal,
+    ) -> proto::ResponsePrepareProposal {
+        self.with(|node| {
+            let base_fee = node.committer.feed.head().chain.base_fee;
+            let candidates = self.runtime.block_on(self.pool.candidates(base_fee));
+            Ok(node.app.prepare_proposal(&request, candidates)?)
+        })
+    }
+
+    fn process_proposal(
+        &self,
+        request: proto::RequestProcessProposal,
+    ) -> proto::ResponseProcessProposal {
+        self.with(|node| {
+            let verified = self.runtime.block_on(node.verified_ids(&request.txs));
+            Ok(node
+                .app
+                .process_proposal(&request, &|id| verified.contains(id))?)
+        })
+    }
+
+    fn finalize_block(&self, request: proto::RequestFinalizeBlock) -> proto::ResponseFinalizeBlock {
+        self.with(|node| {
+            let verified = self.runtime.block_on(node.verified_ids(&request.txs));
+            Ok(node
+                .app
+                .finalize_block(&request, &|id| verified.contains(id))?)
+        })
+    }
+
+    fn commit(&self) -> proto::ResponseCommit {
+        self.with(|node| self.runtime.block_on(node.commit()));
+        proto::ResponseCommit::default()
+    }
+
+    fn list_snapshots(&self) -> proto::ResponseListSnapshots {
+        proto::ResponseListSnapshots {
+            snapshots: self.with(|node| Ok(pyralog_abci::snapshot::list(&node.snapshots))),
+        }
+    }
+
+    fn load_snapshot_chunk(
+        &self,
+        request: proto::RequestLoadSnapshotChunk,
+    ) -> proto::ResponseLoadSnapshotChunk {
+        // An empty chunk tells the peer that the snapshot is gone.
+        let chunk = self.with(|node| {
+            Ok(node
+                .snapshots
+                .read_chunk(Height::new(request.height), request.chunk)
+                .unwrap_or_default())
+        });
+        proto::ResponseLoadSnapshotChunk {
+            chunk: chunk.into(),
+        }
+    }
+
+    fn offer_snapshot(&self, _: proto::RequestOfferSnapshot) -> proto::ResponseOfferSnapshot {
+        let store = self.with(|node| Ok(node.committer.store.dir().display().to_string()));
+        tracing::error!(%store, "state sync needs a node without a store; stop the node, and delete its store");
+        proto::ResponseOfferSnapshot {
+            result: OfferResult::Abort.into(),
+        }
+    }
+
+    fn apply_snapshot_chunk(
+        &self,
+        _: proto::RequestApplySnapshotChunk,
+    ) -> proto::ResponseApplySnapshotChunk {
+        proto::ResponseApplySnapshotChunk {
+            result: proto::response_apply_snapshot_chunk::Result::Abort.into(),
+            ..Default::default()
+        }
+    }
+
+    fn verify_vote_extension(
+        &self,
+        request: proto::RequestVerifyVoteExtension,
+    ) -> proto::ResponseVerifyVoteExtension {
+        let status = if request.vote_extension.is_empty() {
+            VerifyStatus::Accept
+        } else {
+            VerifyStatus::Reject
+        };
+        proto::ResponseVerifyVoteExtension {
+            status: status.into(),
+        }
     }
 }
 

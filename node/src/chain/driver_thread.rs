@@ -231,7 +231,14 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                         miner.set_block(block);
                     }
                 }
-                Command::PublishBranch(blocks) => self.feed.publish_branch(blocks),
+                Command::PublishBranch(blocks) => {
+                    self.submit_work(ExecutionTask::FollowHead(blocks.clone()))
+                        .await;
+                    self.feed.publish_branch(blocks);
+                }
+                Command::AddOwnVote(vote) => {
+                    self.submit_work(ExecutionTask::AddOwnVote(vote)).await;
+                }
                 Command::Verify(response) => self.verifier.verify(response),
                 Command::Report { peer, violation } => {
                     if let Some(network) = &self.network {

@@ -1,25 +1,22 @@
 //! Execution thread: builds blocks, validates proposed ones, and applies final ones.
 
-use std::collections::BTreeSet;
-use std::iter::once;
 use std::sync::Arc;
 use std::time::Instant;
 
 use pyralog_abci::ExternalApp;
 use pyralog_chain::abci::app_transaction;
-use pyralog_chain::mempool::{EvictionReason, Included};
-use pyralog_chain::{CheckError, FullBlock, PendingTransactions, Rules};
+use pyralog_chain::mempool::EvictionReason;
+use pyralog_chain::{Application, CheckError, FullBlock, PendingTransactions};
 use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock};
 use pyralog_forks::Draft;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::receipt::Receipt;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{Address, Amount, ByteCount, Height, VotingPower};
+use pyralog_primitives::vote::{Evidence, Vote};
+use pyralog_primitives::write_set::CommitBatch;
+use pyralog_primitives::{Address, BlockId, ByteCount, Height, VotingPower};
 use pyralog_replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
@@ -35,12 +32,18 @@ use crate::pool::{MempoolUpdate, PoolHandle};
 /// Maximum size of the transactions that an ABCI application may reject for one block, in blocks. Too low: rejected
 /// transactions, which pay no fee, keep its valid ones unchecked. Too high: they delay the proposal.
 const REJECTED_BLOCKS_MAX: u64 = 8;
+/// Number of accepted transactions without room for their gas, after which a block counts as full. Too low: gas stays
+/// unused. Too high: each block checks the whole mempool again.
+const GAS_WAITING_COUNT_MAX: usize = 256;
 
 /// Work for the ledger, processed in order.
 #[derive(Debug)]
 pub(crate) enum ExecutionTask {
     Build(BuildRequest),
     Check(FullBlock),
+    AddOwnVote(Vote),
+    /// Moves the mempool to the last of these blocks.
+    FollowHead(Vec<Arc<Block>>),
     BuildUnsealed {
         draft: Draft,
         evidence: Vec<Evidence>,
@@ -68,6 +71,8 @@ pub(crate) struct Execution {
     /// Height of an upgrade that the operator ignores.
     pub(crate) skipped_upgrade: Option<Height>,
     pub(crate) pool: PoolHandle,
+    /// Blocks above the last final one that the mempool has applied, lowest first.
+    pub(crate) followed: Vec<BlockId>,
     /// Feed of durable blocks, which the ledger reads from the store.
     pub(crate) feed: Arc<Feed>,
     pub(crate) metrics: Arc<Metrics>,
@@ -83,6 +88,14 @@ impl Execution {
             self.executor.commit(self.feed.head().height);
             let event = match work {
                 ExecutionTask::Build(request) => self.build(request).await?,
+                ExecutionTask::AddOwnVote(vote) => {
+                    self.executor.add_vote(vote);
+                    continue;
+                }
+                ExecutionTask::FollowHead(branch) => {
+                    self.follow_head(&branch).await?;
+                    continue;
+                }
                 ExecutionTask::Check(body) => self.check(&body).await?,
                 ExecutionTask::BuildUnsealed { draft, evidence } => {
                     self.build_unsealed(&draft, evidence).await?
@@ -109,7 +122,7 @@ impl Execution {
         } else {
             self.candidates().await?
         };
-        let has_candidates = !candidates.as_slice().is_empty();
+        let has_candidates = !candidates.is_empty();
         let template = BlockTemplate {
             time: Clock::now(),
             proposer: self
@@ -117,21 +130,8 @@ impl Execution {
                 .expect("an engine without a key asks for no block"),
             evidence,
         };
-        let proposal = if let Some(app) = &mut self.app {
-            let accepted = self.executor.ledger().select_transactions(&mut candidates);
-            let accepted = accepted.map_err(|error| Halt::Read(error.to_string()))?;
-            let header = (template.time, template.proposer);
-            let (kept, dropped) = app
-                .prepare_proposal(self.executor.ledger(), header, accepted)
-                .await?;
-            self.pool
-                .evict(
-                    dropped
-                        .into_iter()
-                        .map(|id| (id, EvictionReason::NotProposed))
-                        .collect(),
-                )
-                .await;
+        let proposal = if self.app.is_some() {
+            let kept = self.select_with_app(&template, candidates).await?;
             self.executor.build(template, &mut kept.into_iter())
         } else {
             self.executor.build(template, &mut candidates)
@@ -148,12 +148,82 @@ impl Execution {
         Ok(Event::Built(proposal.block))
     }
 
-    /// Builds a block on a branch that is not final, whose transactions are still in the mempool.
+    /// Returns the candidates that both the ledger and the ABCI application accept. Refills the block after the
+    /// application has dropped some, because those pay nothing.
+    async fn select_with_app(
+        &mut self,
+        template: &BlockTemplate,
+        mut candidates: PendingTransactions,
+    ) -> Result<Vec<Transaction>, Halt> {
+        let mut attempts_left = REJECTED_BLOCKS_MAX;
+        loop {
+            let accepted = self.select_checked(candidates).await?;
+            let Some(app) = &mut self.app else {
+                return Ok(accepted);
+            };
+            let (kept, dropped) = app
+                .prepare_proposal(
+                    self.executor.ledger(),
+                    (template.time, template.proposer),
+                    accepted,
+                )
+                .await?;
+            attempts_left -= 1;
+            let is_done = dropped.is_empty() || attempts_left == 0;
+            self.pool
+                .evict(
+                    dropped
+                        .into_iter()
+                        .map(|id| (id, EvictionReason::NotProposed))
+                        .collect(),
+                )
+                .await;
+            if is_done {
+                return Ok(kept);
+            }
+            candidates = self.candidates().await?;
+        }
+    }
+
+    /// Moves the mempool to the head. Otherwise transactions that are valid only at the last final block would fill it
+    /// without ever paying.
+    async fn follow_head(&mut self, blocks: &[Arc<Block>]) -> Result<(), Halt> {
+        let last_final = self.executor.ledger().info().block;
+        let branch = blocks
+            .iter()
+            .position(|block| block.header.parent == last_final)
+            .map_or(&[][..], |first| &blocks[first..]);
+        let ids: Vec<_> = branch.iter().map(|block| block.id()).collect();
+        if ids == self.followed {
+            return Ok(());
+        }
+        let kept_count = ids
+            .iter()
+            .zip(&self.followed)
+            .take_while(|(new, old)| new == old)
+            .count();
+        let mut added = Vec::new();
+        for (index, block) in branch.iter().enumerate().skip(kept_count) {
+            let (effects, rules) = match self.executor.effects(&branch[..=index]) {
+                Ok(results) => results,
+                Err(error @ CheckError::State(_)) => return Err(Halt::Validate(error)),
+                // The mempool follows with the next head.
+                Err(_) => return Ok(()),
+            };
+            added.push(MempoolUpdate::of_head(block, effects, rules));
+        }
+        self.followed = ids;
+        self.pool.follow_head(kept_count, added).await;
+        Ok(())
+    }
+
+    /// Builds a block on a branch that is not final.
     async fn build_unsealed(
         &mut self,
         draft: &Draft,
         evidence: Vec<Evidence>,
     ) -> Result<Event, Halt> {
+        self.follow_head(&draft.branch).await?;
         let base_fee = self.executor.base_fee_of(draft).map_err(Halt::Build)?;
         let mut transactions = self.pool.candidates(base_fee).await;
         let proposer = if draft.seal.is_work() {
@@ -186,40 +256,53 @@ impl Execution {
         Ok(Event::BranchChecked { block, is_valid })
     }
 
-    /// Returns the candidates of the mempool. Of those for an ABCI application, returns one block of accepted ones,
-    /// and evicts those that it rejects.
     async fn candidates(&mut self) -> Result<PendingTransactions, Halt> {
         let base_fee = self.executor.base_fee().map_err(Halt::Build)?;
-        let candidates = self.pool.candidates(base_fee).await;
-        let Some(app) = &mut self.app else {
-            return Ok(candidates);
-        };
-        let block_bytes = self.executor.ledger().parameters().block_bytes_max.get();
-        let (mut accepted_bytes, mut rejected_bytes) = (0, 0);
-        let (mut accepted, mut evicted, mut blocked_senders) =
-            (Vec::new(), Vec::new(), BTreeSet::new());
-        for one in candidates.as_slice() {
-            if blocked_senders.contains(&one.sender()) {
-                continue;
-            }
-            if app_transaction(one.body()).is_none() {
-                accepted.push(one);
-            } else if accepted_bytes >= block_bytes
-                || rejected_bytes >= REJECTED_BLOCKS_MAX * block_bytes
-            {
-                blocked_senders.insert(one.sender());
-            } else if let [(id, code)] = app.check_transactions(once(one.transaction())).await?[..]
-            {
-                rejected_bytes += one.bytes().get();
-                evicted.push((id, EvictionReason::Application { code }));
-                blocked_senders.insert(one.sender());
-            } else {
-                accepted_bytes += one.bytes().get();
-                accepted.push(one);
+        Ok(self.pool.candidates(base_fee).await)
+    }
+
+    /// Returns one block of candidates that pass `CheckTx`, and evicts those that fail it. Only included ones take gas.
+    async fn select_checked(
+        &mut self,
+        mut candidates: PendingTransactions,
+    ) -> Result<Vec<Transaction>, Halt> {
+        let app = self.app.as_mut().expect("the callers have an application");
+        let ledger = self.executor.ledger();
+        let mut selector = ledger
+            .selector()
+            .map_err(|error| Halt::Read(error.to_string()))?;
+        let mut rejected_bytes_left =
+            REJECTED_BLOCKS_MAX * ledger.parameters().block_bytes_max.get();
+        let (mut gas_left, mut evicted) = (app.block_gas_max(), Vec::new());
+        let mut waiting_count = 0;
+        while let Some(candidate) = selector.next_candidate(&mut candidates) {
+            let checked = match app_transaction(&candidate.body) {
+                None => Ok(0),
+                Some(_) if rejected_bytes_left == 0 || waiting_count == GAS_WAITING_COUNT_MAX => {
+                    continue;
+                }
+                Some(_) => app.check_transaction(&candidate).await?,
+            };
+            match checked {
+                Ok(gas) if gas > gas_left => waiting_count += 1,
+                Ok(gas) => {
+                    if selector
+                        .include(candidate)
+                        .map_err(|error| Halt::Read(error.to_string()))?
+                    {
+                        gas_left -= gas;
+                    }
+                }
+                Err(reason) => {
+                    rejected_bytes_left =
+                        rejected_bytes_left.saturating_sub(candidate.encode().len() as u64);
+                    evicted.push((candidate.id(), reason));
+                }
             }
         }
+        let selected = selector.finish();
         self.pool.evict(evicted).await;
-        Ok(accepted.into_iter().collect())
+        Ok(selected)
     }
 
     async fn check(&mut self, body: &FullBlock) -> Result<Event, Halt> {
@@ -264,7 +347,6 @@ impl Execution {
         let FinalizedBlock {
             batch,
             provable,
-            base_fee,
             rules,
             next,
         } = finalized.map_err(Halt::Finalize)?;
@@ -279,8 +361,13 @@ impl Execution {
         let height = batch.block.header.height;
         // Update the mempool before the next block is built from it.
         self.pool
-            .update(mempool_update(&batch, base_fee, &rules))
+            .update(MempoolUpdate::of_final(&batch, &rules))
             .await;
+        if self.followed.first() == Some(&batch.certificate.block_id()) {
+            self.followed.remove(0);
+        } else {
+            self.followed.clear();
+        }
         let has_pending = self.pool.has_pending();
         let may_continue = check_upgrade(&rules.config, self.skipped_upgrade);
         if may_continue.is_ok() {
@@ -322,7 +409,8 @@ impl Execution {
             return Err(Halt::CommitterStopped);
         };
         app.commit().await?;
-        self.candidates().await.map(drop)
+        let candidates = self.candidates().await?;
+        self.select_checked(candidates).await.map(drop)
     }
 }
 
@@ -347,43 +435,4 @@ pub(super) fn update_metrics(metrics: &Metrics, batch: &CommitBatch, validators:
     consensus.set_validators(validators.count());
     consensus.set_round(batch.certificate.round());
     consensus.set_missing_power(VotingPower::new(missing));
-}
-
-/// Returns the effects of a final block on the mempool.
-pub(super) fn mempool_update(
-    batch: &CommitBatch,
-    base_fee: Amount,
-    rules: &Rules,
-) -> MempoolUpdate {
-    MempoolUpdate {
-        height: batch.block.header.height,
-        base_fee,
-        config: Arc::clone(&rules.config),
-        statements: Arc::clone(&rules.statements),
-        included: included_transactions(&batch.block, &batch.receipts),
-        touched: touched_accounts(&batch.write_set),
-        writes: Arc::clone(&batch.write_set),
-    }
-}
-
-fn included_transactions(block: &Block, receipts: &[Receipt]) -> Vec<Included> {
-    // The receipts contain the transaction ids, which saves hashing the transactions
-    // again.
-    let pairs = block.transactions.iter().zip(receipts);
-    pairs
-        .map(|(transaction, receipt)| Included {
-            id: receipt.transaction,
-            sender: transaction.body.sender.address(),
-            nonce: transaction.body.nonce,
-            height: block.header.height,
-        })
-        .collect()
-}
-
-fn touched_accounts(writes: &WriteSet) -> Vec<Address> {
-    let address = |(key, _): (&StateKey, _)| match key {
-        StateKey::Account { address } => Some(*address),
-        _ => None,
-    };
-    writes.iter().filter_map(address).collect()
 }

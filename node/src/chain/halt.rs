@@ -3,6 +3,7 @@
 use pyralog_abci::{AppError, LedgerAppError};
 use pyralog_chain::CheckError;
 use pyralog_driver::{BuildError, FinalizeError, SignError};
+use pyralog_genesis::RULES_VERSION_MAX;
 use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_store::{CommitError, PruneError, ReadError, StoreStopped};
 
@@ -58,6 +59,10 @@ pub enum Halt {
         /// Release of this node.
         running: Release,
     },
+    /// The chain has reached rules that this release does not implement.
+    #[error("upgrade needed from height {}: the network follows version {} of the rules, this node has them up to \
+         version {RULES_VERSION_MAX}; install a release that has them ({} or newer), and restart", .0.height, .0.rules_version, .0.release)]
+    UnknownRules(Upgrade),
     /// A thread of the node panicked.
     #[error("the {thread} thread panicked; report the panic message above")]
     Panic {
@@ -80,6 +85,8 @@ impl Halt {
             Self::Driver(halt) if halt.is_taken_over() => Exit::Runtime,
             // The service manager must not restart the node.
             Self::Upgrade { .. }
+            | Self::UnknownRules(_)
+            | Self::App(AppError::WrongName { .. })
             | Self::Driver(
                 pyralog_driver::Halt::Signer(
                     SignError::UnknownVote { .. } | SignError::GuardChanged,
@@ -88,11 +95,14 @@ impl Halt {
                 | pyralog_driver::Halt::SignedAfterDiscarded { .. }
                 | pyralog_driver::Halt::NoRoundsToDiscard { .. },
             ) => Exit::Config,
-            Self::App(AppError::Client(_)) | Self::Panic { .. } => Exit::Runtime,
+            Self::App(AppError::Client(_) | AppError::ExecutedTwice(_)) | Self::Panic { .. } => {
+                Exit::Runtime
+            }
             Self::Stopped(_)
             | Self::Prune(_)
             | Self::Read(_)
             | Self::CommitterStopped
+            | Self::App(AppError::Record(_))
             | Self::Validate(_)
             | Self::Driver(_)
             | Self::Build(BuildError::OwnBlockRejected(CheckError::State(_)))

@@ -1,6 +1,7 @@
 //! Reacts to changes of validators and parameters: logs them, and stops a release that is too old.
 
 use pyralog_chain::{ChainConfig, Rules};
+use pyralog_genesis::RULES_VERSION_MAX;
 use pyralog_primitives::governance::Release;
 use pyralog_primitives::{Address, Height};
 
@@ -21,6 +22,12 @@ fn running_release() -> Release {
 /// the operator ignores.
 pub(super) fn check_upgrade(config: &ChainConfig, skipped: Option<Height>) -> Result<(), Halt> {
     let running = running_release();
+    if let Some(upgrade) = config
+        .active_upgrade
+        .filter(|upgrade| upgrade.rules_version > RULES_VERSION_MAX)
+    {
+        return Err(Halt::UnknownRules(upgrade));
+    }
     match config.missing_upgrade(running) {
         Some(upgrade) if Some(upgrade.height) != skipped => Err(Halt::Upgrade { upgrade, running }),
         _ => Ok(()),
@@ -47,7 +54,10 @@ pub(super) fn log_rules(before: Option<&Rules>, rules: &Rules, validator: Option
         }
     }
     let config = &rules.config;
-    if before.is_some_and(|before| {
+    let version = config.parameters.rules_version;
+    if before.is_some_and(|before| before.config.parameters.rules_version != version) {
+        tracing::info!(%version, "the execution rules have changed");
+    } else if before.is_some_and(|before| {
         (before.config.parameters, &before.config.membership)
             != (config.parameters, &config.membership)
     }) {
@@ -65,11 +75,11 @@ pub(super) fn log_rules(before: Option<&Rules>, rules: &Rules, validator: Option
     let running = running_release();
     if let Some(upgrade) = config
         .scheduled_upgrade
-        .filter(|upgrade| running < upgrade.release)
+        .filter(|upgrade| running < upgrade.release || RULES_VERSION_MAX < upgrade.rules_version)
         && before.is_none_or(|before| before.config.scheduled_upgrade != Some(upgrade))
     {
         let (height, required) = (upgrade.height, upgrade.release);
-        tracing::warn!(%height, %required, %running, "upgrade scheduled; install the required release before this height");
+        tracing::warn!(%height, %required, %running, rules = %upgrade.rules_version, "upgrade scheduled; install the required release before this height");
     }
     if let Some(upgrade) = config.missing_upgrade(running)
         && before.is_none_or(|before| before.config.active_upgrade != Some(upgrade))

@@ -218,6 +218,7 @@ where
         let execution = Execution {
             executor,
             app: self.app,
+            followed: Vec::new(),
             proposer: self.proposer,
             miner: self.miner.as_ref().map(|miner| miner.settings.recipient),
             skipped_upgrade: self.skipped_upgrade,

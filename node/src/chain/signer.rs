@@ -1,12 +1,12 @@
 //! Signer of a validator: a key in this process or in `pyralog-signer`.
 //!
 //! Invariants:
-//! - before each vote or proposal, the node searches the recent blocks above the watermark of the guard for votes of
+//! - before each signature, the node searches the recent blocks above the watermark of the guard for votes of
 //!   its key. Such a vote was made without this guard, so the node halts. Usually no block is above the watermark;
 //! - while a remote signer is unreachable, the driver waits, and the node stops syncing blocks. If it abstained instead,
 //!   a network that needs its vote could never finish the height.
 //!
-//! The search does not cover attestations, and misses a second node whose votes reach no certificate.
+//! The search misses a second node whose signatures reach no final block.
 
 use std::sync::Arc;
 use std::thread;
@@ -14,16 +14,16 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::{Position, Statement};
 use pyralog_driver::{LocalSigner, SignError, Signer};
-use pyralog_guard::SigningRoot;
+use pyralog_guard::{LinkEpochs, SigningRoot};
 use pyralog_p2p::PeerId;
-use pyralog_primitives::attestation::Link;
+use pyralog_primitives::attestation::{Link, QuorumLink};
 use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{
-    Address, BlockCount, GenesisHash, Height, PublicKey, SecretKey, Signature,
+    Address, BlockCount, GenesisHash, Height, PublicKey, SecretKey, SignBytes, Signature,
 };
 use pyralog_signer::{Client, ClientError, Endpoint};
-use pyralog_store::Store;
+use pyralog_store::{ReadError, Store};
 use pyralog_swarm::ValidatorProof;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
@@ -149,17 +149,65 @@ impl NodeSigner {
         Ok(())
     }
 
-    /// Tries each signature, which needs no validator set of the past.
+    /// Fails if a recent block has an attestation or a seal of the key that the guard does not know.
+    fn check_double_attesting_risk(&self) -> Result<(), SignError> {
+        let known = match &self.key {
+            GuardedKey::Local(signer) => signer.stake_watermark(),
+            GuardedKey::Remote(client) => Some(client.stake_watermark()),
+        };
+        let Some(known) = known else {
+            return Ok(());
+        };
+        let is_new =
+            |quorum: &&QuorumLink| Some(LinkEpochs::from(&quorum.link)) > known.attestation;
+        let unreadable = |error: ReadError| SignError::UnreadableChain(error.to_string());
+        let head = self.feed.head().height.get();
+        for height in (head.saturating_sub(self.check_height.get()) + 1..=head)
+            .rev()
+            .map(Height::new)
+        {
+            let finalizing = match self.store.certificate(height).map_err(unreadable)? {
+                Some(Certificate::Attested { quorum, .. }) if !is_new(&&*quorum) => break,
+                Some(Certificate::Attested { quorum, .. }) => quorum,
+                _ => continue,
+            };
+            let Some(block) = self.store.block(height).map_err(unreadable)? else {
+                break;
+            };
+            let has_sealed = block.header.signed_slot().is_some_and(|slot| {
+                slot.validator == self.address() && Some(slot.time) > known.slot
+            });
+            let mut links = block
+                .attestations
+                .as_deref()
+                .into_iter()
+                .chain([&*finalizing])
+                .filter(is_new);
+            if has_sealed
+                || links.any(|quorum| {
+                    self.has_signed(&quorum.link.sign_bytes(self.genesis), &quorum.signatures)
+                })
+            {
+                return Err(SignError::UnknownVote { height });
+            }
+        }
+        Ok(())
+    }
+
     fn is_signed_by_validator(&self, certificate: &Certificate) -> bool {
         let signatures = match certificate {
             Certificate::Solo { signature, .. } => std::slice::from_ref(signature),
             Certificate::Quorum { signatures, .. } => &signatures[..],
             Certificate::Attested { .. } | Certificate::Work { .. } => return false,
         };
-        let bytes = certificate.sign_bytes(self.genesis);
+        self.has_signed(&certificate.sign_bytes(self.genesis), signatures)
+    }
+
+    /// Tries each signature, which needs no validator set of the past.
+    fn has_signed(&self, bytes: &SignBytes, signatures: &[Signature]) -> bool {
         signatures
             .iter()
-            .any(|signature| self.public_key.verify(&bytes, signature).is_ok())
+            .any(|signature| self.public_key.verify(bytes, signature).is_ok())
     }
 }
 
@@ -215,6 +263,7 @@ impl Signer for NodeSigner {
     }
 
     fn attest(&mut self, link: &Link) -> Result<Option<Signature>, SignError> {
+        self.check_double_attesting_risk()?;
         match &mut self.key {
             GuardedKey::Local(signer) => signer.attest(link),
             GuardedKey::Remote(client) => retry(client, &self.metrics, &self.stop, |client| {
@@ -223,13 +272,13 @@ impl Signer for NodeSigner {
         }
     }
 
-    fn sign_slot(&mut self, header: &Header) -> Option<Signature> {
+    fn sign_slot(&mut self, header: &Header) -> Result<Option<Signature>, SignError> {
+        self.check_double_attesting_risk()?;
         match &mut self.key {
             GuardedKey::Local(signer) => signer.sign_slot(header),
             GuardedKey::Remote(client) => retry(client, &self.metrics, &self.stop, |client| {
                 client.sign_slot(header)
-            })
-            .ok()?,
+            }),
         }
     }
 

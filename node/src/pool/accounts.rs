@@ -1,4 +1,4 @@
-//! Accounts as of the last final block, durable or not.
+//! Accounts as of the head, final and durable or not.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,11 +11,15 @@ use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Height};
 use pyralog_store::Store;
 
-/// The store, overlaid with final blocks that are not committed yet.
+use super::MempoolUpdate;
+
+/// The store, overlaid with blocks that are not committed yet.
 pub(super) struct LatestAccounts {
     store: Arc<Store>,
     /// Lowest height first; the driver limits how many blocks wait for the disk.
     uncommitted: VecDeque<UncommittedBlock>,
+    /// Blocks up to the head that are not final, lowest first.
+    pub(super) branch: Vec<Arc<MempoolUpdate>>,
 }
 
 /// A final block that is not committed yet.
@@ -31,6 +35,7 @@ impl LatestAccounts {
         Self {
             store,
             uncommitted: VecDeque::new(),
+            branch: Vec::new(),
         }
     }
 
@@ -45,19 +50,26 @@ impl LatestAccounts {
         });
     }
 
-    /// Returns the number of transactions in final blocks that are not committed yet.
+    /// Returns the number of transactions in blocks that are not committed yet.
     pub(super) fn uncommitted_count(&self) -> usize {
         let durable = self.durable_height();
         let settling = self
             .uncommitted
             .iter()
             .filter(|block| block.height > durable);
-        settling.map(|block| block.transactions).sum()
+        settling
+            .map(|block| block.transactions)
+            .chain(self.branch.iter().map(|block| block.included.len()))
+            .sum()
     }
 
     fn get(&self, key: &StateKey) -> Result<Option<StateValue>, String> {
-        let mut latest_first = self.uncommitted.iter().rev();
-        match latest_first.find_map(|block| block.writes.get(key)) {
+        let layers = self
+            .uncommitted
+            .iter()
+            .map(|block| &block.writes)
+            .chain(self.branch.iter().map(|block| &block.writes));
+        match layers.rev().find_map(|writes| writes.get(key)) {
             Some(value) => Ok(value.cloned()),
             None => self.store.get(key).map_err(|error| error.to_string()),
         }

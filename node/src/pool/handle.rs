@@ -13,7 +13,7 @@ use pyralog_primitives::{
 };
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use super::thread::MempoolUpdate;
+use super::MempoolUpdate;
 use super::{CLIENT_OVERHEAD_BYTES, SUBMISSIONS_BYTES_MAX};
 
 /// Requests of clients and peers.
@@ -55,6 +55,11 @@ pub(super) enum ChainRequest {
         reply: oneshot::Sender<Vec<Option<FoundTransaction>>>,
     },
     Update(MempoolUpdate),
+    /// The branch above the last final block has changed after its first blocks.
+    FollowHead {
+        kept_count: usize,
+        added: Vec<MempoolUpdate>,
+    },
     /// None of the candidates could be included.
     NoneFits,
     /// The ABCI application has rejected these transactions, with these codes.
@@ -91,12 +96,16 @@ pub(crate) enum SubmitError {
     Stopping,
 }
 
-/// Number of transactions in the mempool.
+/// Number of transactions in the mempool, and the price of the next block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PoolCounts {
     pub(crate) transactions: u64,
-    /// Transactions of final blocks that are not committed yet.
+    /// Transactions of blocks that are not committed yet.
     pub(crate) uncommitted: u64,
+    /// Base fee of a block on the head.
+    pub(crate) base_fee: Amount,
+    /// See [`pyralog_chain::mempool::Mempool::suggested_tip`].
+    pub(crate) suggested_tip: Amount,
 }
 
 /// Handle to the mempool thread. All clones refer to the same one.
@@ -259,6 +268,14 @@ impl PoolHandle {
         // The receiver is gone only if the mempool has stopped; then the node is stopping
         // too.
         let _ = self.chain_requests.send(ChainRequest::Update(block)).await;
+    }
+
+    /// Replaces the blocks that are not final, except the first ones.
+    pub(crate) async fn follow_head(&self, kept_count: usize, added: Vec<MempoolUpdate>) {
+        let _ = self
+            .chain_requests
+            .send(ChainRequest::FollowHead { kept_count, added })
+            .await;
     }
 
     /// Reports that none of the candidates could be included, so there is no reason for

@@ -17,10 +17,12 @@ mod accounts;
 mod batch_policy;
 mod handle;
 mod thread;
+mod update;
 mod waiters;
 
 pub(crate) use handle::{PoolHandle, QueueFull, SubmitError, SubmitResult};
-pub(crate) use thread::{MempoolUpdate, Pool, PoolEvent, start};
+pub(crate) use thread::{Pool, PoolEvent, start};
+pub(crate) use update::MempoolUpdate;
 
 use pyralog_chain::mempool::Source;
 use pyralog_p2p::PeerId;

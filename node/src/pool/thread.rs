@@ -5,23 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_chain::mempool::{
-    AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, Included, Limits,
-    LimitsError, Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction, Source,
-    Submission, VerifiedBatch,
+    AdmissionOutcome, AdmissionQueue, AdmissionResult, AdmissionRules, Batch, Limits, LimitsError,
+    Mempool, NewTip, PoolTransaction, RemovalReason, RemovedTransaction, Source, Submission,
+    VerifiedBatch,
 };
-use pyralog_chain::{ChainConfig, StatementRegistry};
 use pyralog_driver::FoundTransaction;
 use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::write_set::WriteSet;
-use pyralog_primitives::{Address, Amount, Height, SignedTransactionId, TransactionId};
+use pyralog_primitives::{Amount, Height, SignedTransactionId, TransactionId};
 use pyralog_store::Store;
 use pyralog_telemetry::metrics::Metrics;
 use pyralog_tx_gossip::ReadyTransaction;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until};
 
+use super::MempoolUpdate;
 use super::accounts::LatestAccounts;
 use super::batch_policy::BatchPolicy;
 use super::handle::{
@@ -70,18 +69,6 @@ pub(crate) enum PoolEvent {
     Overdue(Vec<PoolTransaction>),
 }
 
-/// Effects of a final block on the mempool.
-pub(crate) struct MempoolUpdate {
-    pub(crate) height: Height,
-    /// Base fee of the next block.
-    pub(crate) base_fee: Amount,
-    pub(crate) config: Arc<ChainConfig>,
-    pub(crate) statements: Arc<StatementRegistry>,
-    pub(crate) included: Vec<Included>,
-    pub(crate) touched: Vec<Address>,
-    pub(crate) writes: Arc<WriteSet>,
-}
-
 /// A running mempool.
 pub(crate) struct Pool {
     pub(crate) handle: PoolHandle,
@@ -123,6 +110,9 @@ pub(crate) fn start(
         batches: batches_in,
         pending: Arc::clone(&pending),
         none_fits: false,
+        final_height: head.height,
+        final_base_fee: head.chain.base_fee,
+        suggested_tip: None,
         events: news_in,
         candidates_before: BTreeSet::new(),
         metrics: Arc::clone(metrics),
@@ -178,6 +168,11 @@ struct PoolThread {
     pending: Arc<PendingFlag>,
     /// Set if no pending transaction fitted into the last block that was built.
     none_fits: bool,
+    final_height: Height,
+    /// Base fee after the last final block.
+    final_base_fee: Amount,
+    /// Cached until the mempool changes.
+    suggested_tip: Option<Amount>,
     events: mpsc::Sender<PoolEvent>,
     /// Best candidates at the previous check for overdue transactions.
     candidates_before: BTreeSet<TransactionId>,
@@ -357,6 +352,7 @@ impl PoolThread {
     }
 
     fn update_pending(&mut self) {
+        self.suggested_tip = None;
         let base_fee = self.pool.base_fee();
         let mut candidates = self.pool.candidates(base_fee);
         let has_pending = candidates.next().is_some() && !self.none_fits;
@@ -371,7 +367,7 @@ impl PoolThread {
         let base_fee_before = self.pool.base_fee();
         match request {
             ChainRequest::Candidates { base_fee, reply } => {
-                let _ = reply.send(self.pool.candidates(base_fee).collect());
+                let _ = reply.send(self.pool.block_candidates(base_fee));
             }
             ChainRequest::ResolveShortIds { ids, reply } => {
                 let resolve = |id| {
@@ -396,7 +392,13 @@ impl PoolThread {
                     deadline: Instant::now() + timeout,
                 });
             }
-            ChainRequest::Update(block) => self.update(&block)?,
+            ChainRequest::Update(block) => self.on_final(block)?,
+            ChainRequest::FollowHead { kept_count, added } => {
+                let added: Vec<_> = added.into_iter().map(Arc::new).collect();
+                let abandoned = self.accounts.branch.split_off(kept_count);
+                self.accounts.branch.extend_from_slice(&added);
+                self.move_head(&abandoned, &added)?;
+            }
             ChainRequest::Evict(rejected) => {
                 for (id, reason) in rejected {
                     let evicted = self.pool.evict(Clock::now(), &id, reason);
@@ -436,26 +438,76 @@ impl PoolThread {
         })
     }
 
-    fn update(&mut self, block: &MempoolUpdate) -> Result<(), Halt> {
-        let height = block.height;
-        self.batch_policy.on_block(block.included.len());
-        self.admission.set_parameters(block.config.parameters);
-        self.pool.set_config(&block.config);
-        self.accounts
-            .add(height, block.included.len(), Arc::clone(&block.writes));
+    fn on_final(&mut self, update: MempoolUpdate) -> Result<(), Halt> {
+        (self.final_height, self.final_base_fee) = (update.block.header.height, update.base_fee);
+        self.accounts.add(
+            self.final_height,
+            update.included.len(),
+            Arc::clone(&update.writes),
+        );
+        let branch = &mut self.accounts.branch;
+        if branch
+            .first()
+            .is_some_and(|first| first.block.header == update.block.header)
+        {
+            branch.remove(0);
+            return Ok(());
+        }
+        let abandoned = std::mem::take(branch);
+        self.move_head(&abandoned, &[Arc::new(update)])
+    }
+
+    /// Updates the mempool to the accounts, which have changed by these blocks.
+    fn move_head(
+        &mut self,
+        abandoned: &[Arc<MempoolUpdate>],
+        added: &[Arc<MempoolUpdate>],
+    ) -> Result<(), Halt> {
+        if let Some(last) = added.last() {
+            self.batch_policy.on_block(last.included.len());
+            self.admission.set_parameters(last.rules.config.parameters);
+            self.pool.set_config(&last.rules.config);
+        }
+        let (head, now) = (self.accounts.branch.last(), Clock::now());
+        let included: Vec<_> = added
+            .iter()
+            .flat_map(|one| &one.included)
+            .copied()
+            .collect();
+        let touched: Vec<_> = abandoned
+            .iter()
+            .chain(added)
+            .flat_map(|one| &one.touched)
+            .copied()
+            .collect();
         let tip = NewTip {
-            height,
-            base_fee: block.base_fee,
-            included: &block.included,
-            touched: &block.touched,
+            height: head.map_or(self.final_height, |head| head.block.header.height),
+            base_fee: head.map_or(self.final_base_fee, |head| head.base_fee),
+            included: &included,
+            touched: &touched,
         };
-        let now = Clock::now();
-        let left = self.pool.on_block(now, &tip, &self.accounts);
-        self.count_departures(&left.map_err(Halt::Read)?);
-        let evicted = self
+        let returned = abandoned
+            .iter()
+            .flat_map(|one| one.block.transactions.iter())
+            .cloned()
+            .map(PoolTransaction::from_block);
+        let result = self
             .pool
-            .on_shielded_changes(now, &block.writes, &block.statements);
-        self.count_departures(&evicted);
+            .on_reorg(now, &tip, returned.collect(), &self.accounts);
+        self.count_departures(&result.map_err(Halt::Read)?.removed);
+        if !abandoned.is_empty() {
+            let evicted = self
+                .pool
+                .recheck_shielded(now, &self.accounts)
+                .map_err(Halt::Read)?;
+            self.count_departures(&evicted);
+        }
+        for block in added {
+            let evicted =
+                self.pool
+                    .on_shielded_changes(now, &block.writes, &block.rules.statements);
+            self.count_departures(&evicted);
+        }
         self.update_pending();
         Ok(())
     }
@@ -484,6 +536,10 @@ impl PoolThread {
                 let _ = reply.send(PoolCounts {
                     transactions: self.pool.len() as u64,
                     uncommitted: self.accounts.uncommitted_count() as u64,
+                    base_fee: self.pool.base_fee(),
+                    suggested_tip: *self
+                        .suggested_tip
+                        .get_or_insert_with(|| self.pool.suggested_tip()),
                 });
             }
         }

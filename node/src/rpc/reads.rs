@@ -64,7 +64,9 @@ pub(super) async fn node_status(context: &RpcContext) -> NodeStatus {
         syncing: context.is_syncing(),
         peers: u32::try_from(context.peers().len()).unwrap_or(u32::MAX),
         pending: u32::try_from(pending).unwrap_or(u32::MAX),
-        base_fee: head.chain.base_fee,
+        // Simulations run on the last final block, and the next block follows the head.
+        base_fee: head.chain.base_fee.max(counts.base_fee),
+        suggested_tip: counts.suggested_tip,
         validator: context.validator,
     }
 }

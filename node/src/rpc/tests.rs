@@ -4,10 +4,17 @@ use std::sync::Arc;
 
 use jsonrpsee::Extensions;
 use pyralog_api::{QueryFormat, openrpc_document};
-use pyralog_chain::mempool::{Included, Limits, Source};
+use pyralog_chain::abci::ExternalDraft;
+use pyralog_chain::mempool::{Limits, Source};
+use pyralog_chain::transaction_compute;
 use pyralog_config::Layers;
 use pyralog_genesis::Genesis;
-use pyralog_primitives::{ByteCount, DurationMs, Nonce, PublicKey, TransactionId};
+use pyralog_keys::{AccountIndex, development_key};
+use pyralog_primitives::action::Action;
+use pyralog_primitives::certificate::Signers;
+use pyralog_primitives::codec::{List, Version};
+use pyralog_primitives::transaction::TransactionBody;
+use pyralog_primitives::{Amount, ByteCount, DurationMs, Hash, Height, Nonce, PublicKey, Round};
 use pyralog_replica::Replica;
 use pyralog_store::Options;
 use pyralog_telemetry::metrics::Metrics;
@@ -171,22 +178,50 @@ async fn transaction_of_an_uncommitted_block_is_pending() {
     let context = test_context();
     let pending = async || reads::node_status(&context).await.pending;
     assert_eq!(pending().await, 0);
-    let height = context.head().height.next().unwrap();
-    let included = Included {
-        id: TransactionId::ZERO,
-        sender: PublicKey::new([7; 32]).address(),
+    let (genesis, directory) = (
+        Genesis::parse(&development::genesis_document()).unwrap(),
+        tempfile::tempdir().unwrap(),
+    );
+    let mut ledger = Replica::open(
+        directory.path(),
+        &genesis,
+        Options::default(),
+        ByteCount::new(0),
+    )
+    .unwrap()
+    .ledger;
+    let key = development_key(AccountIndex::new(0).unwrap());
+    let actions = List::new(vec![Action::Notarize { digest: Hash::ZERO }]).unwrap();
+    let body = TransactionBody {
+        version: Version::V1,
+        genesis: genesis.hash(),
+        sender: key.public_key(),
         nonce: Nonce::new(0),
-        height,
+        valid_until: Height::FIRST,
+        fee_max: Amount::from_tokens(1),
+        tip: Amount::ZERO,
+        compute_max: transaction_compute(actions.iter()),
+        actions,
+        work: None,
     };
-    let block = MempoolUpdate {
-        statements: Arc::default(),
-        config: Arc::clone(&context.head().rules.config),
-        height,
-        base_fee: context.head().chain.base_fee,
-        included: vec![included],
-        touched: Vec::new(),
-        writes: Arc::default(),
+    let draft = ExternalDraft {
+        time: genesis.time(),
+        proposer: genesis.validators()[0].address(),
+        parent_round: Round::FIRST,
+        parent_signers: Signers::default(),
+        offences: Vec::new(),
     };
-    context.pool.update(block).await;
+    let executed = ledger
+        .execute_external(
+            &draft,
+            List::new(vec![body.sign(&key).unwrap()]).unwrap(),
+            &|_| true,
+        )
+        .unwrap();
+    let batch = ledger.finalize_external(executed).unwrap();
+    context
+        .pool
+        .update(MempoolUpdate::of_final(&batch, ledger.rules()))
+        .await;
     assert_eq!(pending().await, 1);
 }

@@ -46,8 +46,14 @@ pub(super) async fn status(
             retryable: reason.is_retryable(),
         },
         Status::Replaced { by } => TransactionStatus::Replaced { by },
+        // Another branch can still include it.
+        Status::Expired { valid_until } if valid_until > context.head().height => {
+            TransactionStatus::Pending {
+                standing: PendingStatus::Ready,
+            }
+        }
         Status::Expired { valid_until } => TransactionStatus::Expired { valid_until },
-        // Final, but not durable yet: reported as pending until then.
+        // Not final and durable yet: reported as pending until then.
         Status::Included { height } if height >= context.store.oldest() => {
             final_status(context, id)?.unwrap_or(TransactionStatus::Pending {
                 standing: PendingStatus::Ready,

@@ -225,6 +225,9 @@ impl BlocksResponse {
         if certificate.block_id() != block.id() {
             return Err(Violation::CertificateMismatch);
         }
+        certificate
+            .check_header(&block.header)
+            .map_err(Violation::Certificate)?;
         // The weakest rule of any consensus, because the one of a later height is not known yet.
         let rule = match certificate {
             Certificate::Work { .. } => FinalityRule::Work {

@@ -156,6 +156,7 @@ pub(crate) fn membership_body() -> TransactionBody {
         ProposalContent::Upgrade(Upgrade {
             release: "1.4.0".parse().unwrap(),
             height: Height::new(900),
+            rules_version: pyralog_primitives::RulesVersion::new(2),
         }),
         ProposalContent::CancelUpgrade,
         ProposalContent::AddMember {
@@ -403,7 +404,8 @@ pub(crate) fn light_and_abci_body() -> TransactionBody {
         ..canonical.clone()
     };
     let evidence = Box::new(pyralog_primitives::light_client_attack::LightClientAttack {
-        vote: vote(VoteKind::Precommit, Some(forged.id())),
+        certificate: quorum_certificate(forged.height, forged.id()),
+        validators: List::new(validators().iter().copied().collect()).unwrap(),
         forged,
         canonical,
         bonded_height: Height::new(40),
@@ -665,12 +667,16 @@ pub(crate) fn block() -> Block {
         next_validators_root: validators().root(),
         parameters: ParametersHash::new(Domain::Parameters.hash(b"parameters")),
         seal: Seal::Empty,
+        era: pyralog_primitives::Era::new(0),
+        first_round: Round::FIRST,
+        attestations: Hash::ZERO,
     };
     Block {
         header,
         transactions: List::new(vec![transaction()]).unwrap(),
         evidence: List::new(vec![evidence()]).unwrap(),
         parent_certificate: Some(parent_certificate),
+        attestations: None,
     }
 }
 

@@ -42,11 +42,12 @@ export function voteSignBytes(genesis: string, vote: Omit<t.Vote, "validator" | 
 }
 
 /** Verifies that the header of a block commits to its body. */
-export function verifyBody({ header, transactions, evidence, parent_certificate }: t.Block): void {
+export function verifyBody({ header, transactions, evidence, parent_certificate, attestations }: t.Block): void {
   const matches =
     header.tx_root === merkleRoot(transactions.map(signedTransactionId).map(fromHex)) &&
     header.evidence_root === merkleRoot(evidence.map(t.Evidence.encode)) &&
-    header.parent_certificate === (parent_certificate ? certificateHash(parent_certificate) : ZERO_HASH);
+    header.attestations === (attestations ? toHex(hash("quorum link", t.QuorumLink.encode(attestations))) : ZERO_HASH) &&
+header.parent_certificate === (parent_certificate ? certificateHash(parent_certificate) : ZERO_HASH);
   ensure(matches, "body_mismatch", `the body of block ${header.height} does not match its header`);
 }
 
@@ -75,7 +76,7 @@ export function verifyCertificate(
         }
       : { ...certificate.quorum, kind: "precommit" as const };
   const value = blockId(header);
-  const isForHeader = signed.value === value && signed.height === height;
+  const isForHeader = signed.value === value && signed.height === height && header.seal === "empty";
   ensure(isForHeader, "certificate_mismatch", `the certificate of height ${height} is for another block`);
   const isNamed = validatorsRoot(validators) === header.validators_root;
   ensure(isNamed, "validators_mismatch", `the validators are not those of height ${height}`);

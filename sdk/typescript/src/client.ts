@@ -18,12 +18,15 @@ const SIGNATURE_BYTES = 64;
 const NONCE_ATTEMPTS_MAX = 16;
 /** Factor by which the base fee may rise before the transaction is in a block. */
 const BASE_FEE_MARGIN = 2n;
+/** Most that a node can make a client tip: 0.01 tokens. */
+const DEFAULT_TIP_MAX = 10_000_000n;
 /** First compute limit of a simulation. Too low: most transactions need several simulations. */
 const COMPUTE_GUESS = 500_000n;
 /** Reasons that a simulation may give only because its compute limit, and so its fee limit, is too high. */
 const LIMIT_TOO_HIGH = /^(cannot_pay|fee_too_low|no_compute_left|balance_too_low|balance_below_deposit)$/;
 
 export interface TransactionOptions {
+  /** Default: 0; if blocks are full, what the node suggests. */
   tip?: bigint;
   /** Default: the next nonce, including pending transactions. */
   nonce?: bigint;
@@ -166,7 +169,7 @@ export class Client extends Methods {
 function buildBody(
   status: t.NodeStatus,
   { compute, ...content }: { sender: t.PublicKey; nonce: bigint; actions: t.Action[]; compute: bigint },
-  { tip = 0n, validFor = 100n, feeMax }: TransactionOptions,
+  { tip, validFor = 100n, feeMax }: TransactionOptions,
 ): t.TransactionBody {
   const body: t.TransactionBody = {
     ...content,
@@ -174,12 +177,14 @@ function buildBody(
     genesis: status.genesis,
     valid_until: status.height + validFor,
     fee_max: 0n,
-    tip,
+    tip: 0n,
     compute_max: compute,
     work: null,
   };
   const bytes = BigInt(t.TransactionBody.encode(body).length + SIGNATURE_BYTES);
-  return { ...body, fee_max: feeMax ?? BASE_FEE_MARGIN * status.base_fee * (bytes + compute) + tip };
+  const suggested = status.suggested_tip * (bytes + compute);
+  tip ??= suggested < DEFAULT_TIP_MAX ? suggested : DEFAULT_TIP_MAX;
+  return { ...body, tip, fee_max: feeMax ?? BASE_FEE_MARGIN * status.base_fee * (bytes + compute) + tip };
 }
 
 /**

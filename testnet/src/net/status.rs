@@ -198,6 +198,7 @@ mod tests {
             "peers": if height > 0 { 253 } else { 0 },
             "pending": 0,
             "base_fee": "100",
+            "suggested_tip": "0",
             "validator": null,
         });
         serde_json::from_value(view).unwrap()

@@ -11,6 +11,8 @@ use super::{SimArgs, SimError};
 
 /// Number of transfers that clients send: enough for some blocks under each fault.
 const TRANSFER_COUNT: u32 = 40;
+/// The same with a Byzantine validator, whose attacks need many seeds rather than full blocks.
+const BYZANTINE_TRANSFER_COUNT: u32 = 8;
 
 /// Report over many seeds.
 #[derive(Debug)]
@@ -31,19 +33,24 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
 ) -> Result<NodeSweepReport, SimError> {
     let start = Instant::now();
     let kind = args.engine.kind();
+    let (faults, transfers) = match args.byzantine {
+        0 => (Faults::Benign, TRANSFER_COUNT),
+        _ => (Faults::Byzantine, BYZANTINE_TRANSFER_COUNT),
+    };
     let one = |seed: Seed| {
         let options = pyralog_world::Options {
             seed: pyralog_world::Seed::new(seed.get()),
             validators,
-            transfers: TRANSFER_COUNT,
-            has_sql: true,
-            faults: Faults::Benign,
+            transfers,
+            has_sql: faults == Faults::Benign,
+            faults,
             has_idle_work: true,
         };
         let outcome = run(&options, kind, |own| protocol.new_engine(own));
         outcome.map_err(|broken| SimError::NodeInvariantViolated {
             engine: protocol.name(),
             validators,
+            byzantine: args.byzantine,
             seed,
             broken: Box::new(broken),
         })
@@ -73,7 +80,7 @@ impl fmt::Display for NodeSweepReport {
             silenced,
             sql_commits,
             sql_conflicts,
-            offences: _,
+            offences,
         } = self.totals;
         writeln!(f, "  final blocks                       {heights:>12}")?;
         writeln!(f, "  restarts                           {restarts:>12}")?;
@@ -85,6 +92,7 @@ impl fmt::Display for NodeSweepReport {
             f,
             "  SQL conflicts                      {sql_conflicts:>12}"
         )?;
+        writeln!(f, "  offences noticed                   {offences:>12}")?;
         write!(f, "  abstentions after the loss of logs {silenced:>12}")
     }
 }

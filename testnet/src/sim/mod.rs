@@ -47,7 +47,7 @@ pub(crate) struct SimArgs {
     twins: usize,
     /// Number of colluding Byzantine validators that try to cause a fork. With a third of
     /// the power or more they may succeed; the report then names the validators that can
-    /// be accused
+    /// be accused. With --full-nodes, 1 adds a validator that replays and recombines messages
     #[arg(long, default_value_t = 0, conflicts_with_all = ["no_faults", "twins"])]
     byzantine: usize,
     /// Signature scheme
@@ -61,7 +61,7 @@ pub(crate) struct SimArgs {
     #[arg(long)]
     no_faults: bool,
     /// Simulate complete nodes, with drivers, ledgers and disks, instead of engines alone
-    #[arg(long, conflicts_with_all = ["twins", "byzantine", "signatures", "faults", "trace", "no_faults"])]
+    #[arg(long, conflicts_with_all = ["twins", "signatures", "faults", "trace", "no_faults"])]
     full_nodes: bool,
     /// Number of validators that never start
     #[arg(long, default_value_t = 0, requires = "no_faults")]
@@ -134,11 +134,12 @@ pub(crate) enum SimError {
     /// An invariant was violated in a network of complete nodes.
     #[error(
         "seed {seed}: {broken}\nreplay: pyralog-testnet sim --engine {engine} --validators \
-         {validators} --full-nodes --seed {seed}"
+         {validators} --full-nodes --byzantine {byzantine} --seed {seed}"
     )]
     NodeInvariantViolated {
         engine: &'static str,
         validators: u8,
+        byzantine: usize,
         seed: Seed,
         broken: Box<pyralog_world::InvariantViolation>,
     },
@@ -149,7 +150,9 @@ pub(crate) fn run(args: &SimArgs) -> Result<(), SimError> {
     match args.engine {
         EngineName::Pbft => run_engine(&PbftProtocol, args, PROCESS_COUNT_MAX),
         EngineName::Tendermint => run_engine(&TendermintProtocol, args, PROCESS_COUNT_MAX),
-        EngineName::Raft if args.twins + args.byzantine > 0 => Err(SimError::CrashFaultsOnly),
+        EngineName::Raft if args.twins + args.byzantine > 0 && !args.full_nodes => {
+            Err(SimError::CrashFaultsOnly)
+        }
         EngineName::Raft => run_engine(&RaftProtocol, args, PROCESS_COUNT_MAX),
         EngineName::Solo => run_engine(&SoloProtocol, args, 1),
         EngineName::Pow | EngineName::Pos | EngineName::PowPos | EngineName::PosPowFallback => {
@@ -204,6 +207,8 @@ fn options(
         format!("validators and twins together must be at most {processes_max}")
     } else if args.twins.max(args.byzantine) > validators || args.crashed >= validators {
         "there are fewer validators than twins, Byzantine or crashed ones".to_owned()
+    } else if args.full_nodes && args.byzantine > usize::from(validators >= 4) {
+        "complete nodes have at most one Byzantine validator, among at least 4".to_owned()
     } else {
         let scenario = match args.twins {
             _ if args.no_faults => Scenario::NoFaults {
@@ -264,6 +269,10 @@ mod tests {
         for (words, rule) in [
             ("--engine pbft --validators 17 --full-nodes", "at most 16"),
             ("--engine solo --validators 2 --full-nodes", "at most 1"),
+            (
+                "--engine pbft --validators 3 --full-nodes --byzantine 1",
+                "among at least 4",
+            ),
             ("--engine pbft --validators 0", "at least one validator"),
             ("--engine pbft --validators 257", "at most 256"),
         ] {

@@ -6,7 +6,7 @@ use pyralog_genesis::document::account_entry;
 use pyralog_primitives::{Amount, WorkNonce};
 use pyralog_testnet::{Account, eventually, with_test_timeout};
 
-use crate::membership::{Node, genesis_document, pass_proposals};
+use crate::membership::{Node, genesis_document, gentx, pass_proposals};
 use crate::nets::TestNet;
 use crate::payments::pay;
 use crate::shared::{connect, query, wait_for_rows};
@@ -144,7 +144,7 @@ async fn external_miner_confirms_a_payment_and_earns_halving_rewards() {
 }
 
 /// Returns the document of the membership tests with another consensus section.
-fn document_with(consensus: &str) -> String {
+pub(crate) fn document_with(consensus: &str) -> String {
     let document = genesis_document(ConsensusKind::Tendermint);
     let (start, end) = (
         document.find("kind = ").unwrap(),
@@ -153,7 +153,7 @@ fn document_with(consensus: &str) -> String {
     format!("{}{consensus}\n{}", &document[..start], &document[end..])
 }
 
-async fn start_validators(document: &str, count: usize) -> Vec<Node> {
+pub(crate) async fn start_validators(document: &str, count: usize) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     for validator in 0..count {
         nodes.push(Node::start(document, Some(validator), &nodes, &[]).await);
@@ -167,8 +167,7 @@ async fn stake_recovers_when_a_third_is_gone() {
         "kind = \"pos\"\nslot_duration = \"100ms\"\nepoch_slots = 2\nrecovery_delay = \"2s\"",
     );
     // Validator 3 never starts.
-    let (before, after) = document.rsplit_once("stake = \"1000\"").unwrap();
-    let document = format!("{before}stake = \"2000\"{after}");
+    let document = document.replace(&gentx(3, 1_000), &gentx(3, 2_000));
     let nodes = start_validators(&document, 3).await;
     nodes[0].wait_for_status(3, "status jailed").await;
     nodes[0]
@@ -185,9 +184,7 @@ async fn stake_recovers_when_a_third_is_gone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn governance_changes_the_consensus_of_running_nodes() {
-    let document = document_with(
-        "kind = \"raft\"\nempty_block_interval = \"50ms\"\nelection_timeout = \"500ms\"",
-    );
+    let document = document_with("kind = \"pbft\"\nempty_block_interval = \"50ms\"");
     let nodes = start_validators(&document, 4).await;
     let load = nodes[0].spawn_load();
     let changes = [
@@ -227,4 +224,28 @@ async fn governance_changes_the_consensus_of_running_nodes() {
     .await;
     late.cli("proof save account dev-8 account.proof");
     late.cli("light verify account.proof --genesis net.toml");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn attesting_validator_needs_its_guard_and_an_absent_one_is_jailed() {
+    let document = document_with("kind = \"pos\"\nslot_duration = \"100ms\"\nepoch_slots = 2")
+        .replace(&gentx(0, 1_000), &gentx(0, 27_000))
+        .replace("window_blocks = 50", "window_blocks = 20");
+    let mut node = Node::start(&document, Some(0), &[], &[]).await;
+    node.wait_for_status(3, "status jailed").await;
+    node.process.kill();
+    node.cli("validator guard export validator history.json");
+    std::fs::remove_dir_all(node.sandbox.home().join("guard")).unwrap();
+    let refused = node.command.run().await;
+    assert!(
+        refused.stderr.contains("signing guard has no record"),
+        "{}",
+        refused.stderr
+    );
+    assert!(
+        node.cli("validator guard import validator history.json")
+            .contains("attested up to")
+    );
+    node.restart(&[]).await;
+    node.cli("tx transfer dev-9 5 --from dev-8 --wait");
 }

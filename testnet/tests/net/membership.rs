@@ -7,7 +7,8 @@ use pyralog_api::{Hex, PyralogClient};
 use pyralog_genesis::ConsensusKind;
 use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
 use pyralog_keys::DEVELOPMENT_ACCOUNT_COUNT;
-use pyralog_primitives::{Address, Amount, BasisPoints, Height, SecretKey, SignBytes};
+use pyralog_primitives::staking::GentxFields;
+use pyralog_primitives::{Address, Amount, BasisPoints, Height, SecretKey};
 use pyralog_testnet::{
     Account, NodeCommand, NodeProcess, Sandbox, eventually, program_path, with_test_timeout,
 };
@@ -60,21 +61,28 @@ pub(crate) fn genesis_document(engine: ConsensusKind) -> String {
         document += &account_entry(&address, Amount::from_tokens(1_000_000));
     }
     for validator in 0..INITIAL_COUNT {
-        let key = consensus_key(validator);
-        let possession = key.sign(&SignBytes::proof_of_possession(CHAIN, &key.public_key()));
-        let name = format!("v{validator}").parse().unwrap();
-        document += &validator_entry(
-            &name,
-            &key.public_key(),
-            Amount::from_tokens(1_000),
-            &possession,
-        );
-        document += &operator_lines(
-            Some(Account::development(validator).address()),
-            BasisPoints::ZERO,
-        );
+        document += &gentx(validator, 1_000);
     }
     document
+}
+
+/// Returns the entry of a validator with this many tokens.
+pub(crate) fn gentx(validator: usize, tokens: u64) -> String {
+    let (key, name) = (consensus_key(validator), format!("v{validator}"));
+    let fields = GentxFields {
+        chain_id: CHAIN,
+        key: key.public_key(),
+        name: &name,
+        stake: Amount::from_tokens(tokens),
+        operator: Some(Account::development(validator).address()),
+        commission: BasisPoints::ZERO,
+    };
+    validator_entry(
+        &name.parse().unwrap(),
+        &fields.key,
+        fields.stake,
+        &key.sign(&fields.sign_bytes()),
+    ) + &operator_lines(fields.operator, fields.commission)
 }
 
 pub(crate) struct Node {
@@ -140,7 +148,7 @@ impl Node {
         self.dial(others).await;
     }
 
-    async fn dial(&self, others: &[Node]) {
+    pub(crate) async fn dial(&self, others: &[Node]) {
         for other in others
             .iter()
             .filter(|other| other.process.pid() != self.process.pid())
@@ -370,7 +378,7 @@ async fn double_sign(document: &str, nodes: &[Node]) {
     let is_expired = node.height().await + 1 > offence.height.get() + EVIDENCE_AGE_BLOCKS;
     let message = String::from_utf8_lossy(&report.stderr).replace('\n', " ");
     assert!(
-        message.contains("already recorded") || is_expired && message.contains("older than"),
+        message.contains("already recorded") || is_expired && message.contains("has expired"),
         "{message}"
     );
     for node in nodes {
@@ -476,7 +484,7 @@ async fn upgrade(nodes: &mut Vec<Node>) {
 async fn sync_and_prove(document: &str, nodes: &[Node]) {
     let parameters = nodes[0].cli("gov parameters");
     let (_, upgrade) = parameters.split_once(" from height ").unwrap();
-    let height = upgrade.split_whitespace().next().unwrap();
+    let height = upgrade.split(',').next().unwrap();
     let mut node = Node::start(document, None, nodes, &["database.enabled=true"]).await;
     eventually("it syncs up to the upgrade", async || {
         node.process.exit_status()

@@ -10,8 +10,9 @@ use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
 use pyralog_harness::{scale, scaled};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::codec::Canonical as _;
+use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::{Amount, BasisPoints, Compute, Height, SignBytes, TimestampMs};
+use pyralog_primitives::{Amount, BasisPoints, Compute, Height, TimestampMs};
 use pyralog_sql::shared::{
     Command, Commit, MemoryDatabase, Read as Condition, SchemaChanges, Step, build_create,
 };
@@ -47,8 +48,16 @@ async fn start_members() -> Vec<Node> {
     );
     for member in 0..MEMBER_COUNT {
         let (key, address) = (consensus_key(member), account(member).address());
-        let possession = key.sign(&SignBytes::proof_of_possession(CHAIN, &key.public_key()));
-        let name = format!("m{member}").parse().unwrap();
+        let name = format!("m{member}");
+        let fields = GentxFields {
+            chain_id: CHAIN,
+            key: key.public_key(),
+            name: &name,
+            stake: Amount::from_tokens(1),
+            operator: Some(address),
+            commission: BasisPoints::ZERO,
+        };
+        let (possession, name) = (key.sign(&fields.sign_bytes()), name.parse().unwrap());
         document += &validator_entry(
             &name,
             &key.public_key(),

@@ -8,9 +8,12 @@ use std::collections::VecDeque;
 
 use pyralog_consensus::{Message, Proposal, ViewChange};
 use pyralog_driver::{BlockMessage, NetworkMessage};
+use pyralog_forks::Message as ForkMessage;
 use pyralog_genesis::{ConsensusKind, Genesis};
+use pyralog_primitives::attestation::EpochCheckpoint;
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::vote::{SignedProposal, Vote, VoteKind};
-use pyralog_primitives::{BlockId, GenesisHash, Height, Round, SecretKey, Signature};
+use pyralog_primitives::{BlockId, Epoch, Era, GenesisHash, Height, Round, SecretKey, Signature};
 
 use crate::fault::Micros;
 use crate::genesis::key;
@@ -28,7 +31,7 @@ const DELAY_MAX: Micros = 1_000_000;
 pub(crate) struct Adversary {
     key: SecretKey,
     genesis: GenesisHash,
-    /// Set if the consensus has rounds, and tolerates false statements. Otherwise it only replays.
+    /// Set if the consensus has rounds, and tolerates false statements.
     can_forge: bool,
     chance: TestRng,
     loss_percent: u64,
@@ -37,6 +40,8 @@ pub(crate) struct Adversary {
     messages: VecDeque<NetworkMessage>,
     /// Blocks of the other nodes and of its own, oldest first.
     blocks: [Vec<BlockId>; 2],
+    /// Checkpoints of all attestations, oldest first.
+    checkpoints: Vec<EpochCheckpoint>,
 }
 
 impl Adversary {
@@ -47,7 +52,7 @@ impl Adversary {
             genesis: genesis.hash(),
             can_forge: matches!(
                 genesis.consensus().kind(),
-                ConsensusKind::Tendermint | ConsensusKind::Pbft
+                ConsensusKind::Tendermint | ConsensusKind::Pbft | ConsensusKind::Zoned
             ),
             loss_percent: chance.between(0, 30),
             delay_percent: chance.between(0, 50),
@@ -55,6 +60,7 @@ impl Adversary {
             chance,
             messages: VecDeque::new(),
             blocks: Default::default(),
+            checkpoints: Vec::new(),
         }
     }
 
@@ -64,6 +70,14 @@ impl Adversary {
             && !self.blocks.iter().any(|blocks| blocks.contains(&block))
         {
             self.blocks[usize::from(is_own)].push(block);
+        }
+        if let NetworkMessage::Block(BlockMessage::Forks(ForkMessage::Attestations(all))) = message
+        {
+            for one in all.iter() {
+                if !self.checkpoints.contains(&one.link.target) {
+                    self.checkpoints.push(one.link.target);
+                }
+            }
         }
         self.messages.truncate(MESSAGE_COUNT_MAX - 1);
         self.messages.push_front(message.clone());
@@ -83,6 +97,12 @@ impl Adversary {
             {
                 self.replace_block(message);
             }
+        }
+        // Evidence soon removes the validator, so it lies less often here.
+        if let NetworkMessage::Block(BlockMessage::Forks(message)) = &mut message
+            && self.chance.bool_with_percent(self.replace_percent / 4)
+        {
+            self.recombine(message);
         }
         if !self.chance.bool_with_percent(self.loss_percent) {
             sent.push(message);
@@ -159,6 +179,43 @@ impl Adversary {
             _ => return,
         }
         self.sign(message);
+    }
+
+    /// Signs its attestations and headers again, with parts of recent checkpoints.
+    fn recombine(&mut self, message: &mut ForkMessage) {
+        let own = self.key.public_key().address();
+        let Some(&other) = self.checkpoints.iter().nth_back(self.chance.index(4)) else {
+            return;
+        };
+        match message {
+            ForkMessage::Attestations(all) => {
+                for one in all
+                    .as_mut_slice()
+                    .iter_mut()
+                    .filter(|one| one.validator == own)
+                {
+                    let link = &mut one.link;
+                    match self.chance.index(5) {
+                        0 => link.source = other,
+                        1 => {
+                            link.target = EpochCheckpoint {
+                                epoch: link.target.epoch,
+                                ..other
+                            }
+                        }
+                        2 => link.target.height = other.height,
+                        3 => link.target.epoch = Epoch::new(link.target.epoch.get() + 1),
+                        _ => link.era = Era::new(link.era.get() + 1),
+                    }
+                    one.signature = self.key.sign(&link.sign_bytes(self.genesis));
+                }
+            }
+            ForkMessage::Status { head, .. } if head.proposer == own && !head.seal.is_work() => {
+                (head.parent, head.height) = (other.block, Height::new(other.height.get() + 1));
+                head.seal = Seal::Slot(self.key.sign(&head.slot_sign_bytes()));
+            }
+            _ => {}
+        }
     }
 
     fn sign(&self, message: &mut Message) {

@@ -62,7 +62,8 @@ pub enum InvariantViolation {
         /// Second signed statement.
         other: Box<Statement>,
     },
-    /// An honest validator voted for a block that is not a child of its last final block.
+    /// An honest validator voted for a block that is not a child of its last final block, or on a chain with forks, not
+    /// a validated descendant.
     #[error(
         "{validator} voted at height {height} for block {block}, which is not a child of its last final block"
     )]
@@ -73,6 +74,14 @@ pub enum InvariantViolation {
         height: Height,
         /// The block.
         block: BlockId,
+    },
+    /// Three blocks have passed over a valid transaction.
+    #[error("block {height} is the third that leaves out the next transaction of {sender}")]
+    Censored {
+        /// Sender of the transaction.
+        sender: Address,
+        /// Height of the third block.
+        height: Height,
     },
     /// An honest node was accused, reported an unexpected warning, or stopped.
     #[error("node {node}: {what}")]
@@ -103,6 +112,8 @@ pub(crate) struct SafetyChecker {
     blocks: BTreeMap<Height, (BlockId, StateRoot)>,
     /// Parents of all blocks that were built.
     parents: BTreeMap<BlockId, BlockId>,
+    /// Blocks that each validator has executed before they were final.
+    validated: BTreeSet<(Address, BlockId)>,
 }
 
 impl SafetyChecker {
@@ -114,11 +125,17 @@ impl SafetyChecker {
             links: BTreeMap::new(),
             blocks: BTreeMap::new(),
             parents: BTreeMap::new(),
+            validated: BTreeSet::new(),
         }
     }
 
     pub(crate) fn record_built(&mut self, header: &Header) {
         self.parents.insert(header.id(), header.parent);
+    }
+
+    pub(crate) fn record_validated(&mut self, validator: Address, header: &Header) {
+        self.record_built(header);
+        self.validated.insert((validator, header.id()));
     }
 
     /// Counts a message toward a quorum of prevotes, also one of a faulty validator.
@@ -217,10 +234,11 @@ impl SafetyChecker {
         }
     }
 
-    /// Checks an attestation against the earlier ones of its validator.
+    /// Checks an attestation against the earlier ones of its validator, and against its last final block.
     pub(crate) fn check_attestation(
         &mut self,
         attestation: &Attestation,
+        last_final: BlockId,
     ) -> Result<(), InvariantViolation> {
         let Attestation {
             link, validator, ..
@@ -232,6 +250,18 @@ impl SafetyChecker {
         }
         if !earlier.contains(&link) {
             earlier.push(link);
+            let (height, block) = (link.target.height, link.target.block);
+            let mut ancestors =
+                std::iter::successors(Some(block), |id| self.parents.get(id).copied()).skip_while(
+                    |id| *id != last_final && self.validated.contains(&(validator, *id)),
+                );
+            if ancestors.next() != Some(last_final) {
+                return Err(InvariantViolation::WrongParent {
+                    validator,
+                    height,
+                    block,
+                });
+            }
         }
         Ok(())
     }

@@ -54,7 +54,7 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
         time: START_TIME,
         consensus: consensus(kind, validators),
         parameters: Parameters::default(),
-        membership: kind.has_attestations().then(staking),
+        membership: (kind.has_attestations() || kind == ConsensusKind::Zoned).then(staking),
         accounts: (SENDER_FIRST..SENDER_FIRST + SENDER_COUNT)
             .chain(CLIENTS)
             .map(account)
@@ -64,6 +64,7 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
             .map(validator)
             .collect(),
         bootstrap: Vec::new(),
+        application: None,
     };
     Genesis::new(parts).expect("its parts keep the rules")
 }

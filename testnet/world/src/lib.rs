@@ -33,6 +33,7 @@ mod bank;
 mod checks;
 mod fault;
 mod genesis;
+mod inclusion;
 mod node;
 mod recorded_engine;
 mod rng;

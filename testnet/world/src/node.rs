@@ -82,6 +82,11 @@ impl Pool {
         self.waiting.values().cloned()
     }
 
+    /// Returns the senders and nonces of the transactions.
+    pub(crate) fn nonces(&self) -> Vec<(Address, Nonce)> {
+        self.waiting.keys().copied().collect()
+    }
+
     pub(crate) fn get(&self, id: &SignedTransactionId) -> Option<Transaction> {
         self.waiting.get(self.ids.get(id)?).cloned()
     }
@@ -161,6 +166,7 @@ impl<E: Engine> Node<E> {
             has_peers: genesis.validators().len() != 1,
             is_miner: true,
             discarded_rounds: None,
+            fallback_checkpoint: None,
         };
         let clocks = Now {
             tick: Tick::new(0),

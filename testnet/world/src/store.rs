@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use pyralog_chain::membership::Economy;
 use pyralog_chain::{Ledger, StateReader, Tip, genesis_state};
 use pyralog_driver::Executor;
 use pyralog_forks::Headers;
@@ -176,6 +177,7 @@ impl Store {
         let amounts = state.iter().filter_map(|(key, value)| match key {
             StateKey::Account { .. } => Some(AccountState::decode(value).ok()?.balance),
             StateKey::Chain => Some(ChainState::decode(value).ok()?.burned),
+            StateKey::Economy => Some(Economy::decode(value).ok()?.deposits),
             _ => None,
         });
         amounts.map(pyralog_primitives::Amount::get).sum()

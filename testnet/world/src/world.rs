@@ -15,13 +15,14 @@ use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{Address, Height, TransactionId};
+use pyralog_primitives::{Address, BlockId, Height, TransactionId};
 
 use crate::adversary::{ADVERSARY, Adversary};
 use crate::bank::{Bank, CLIENTS};
 use crate::checks::{InvariantViolation, SafetyChecker};
 use crate::fault::{self, FAULTS_END, Fault, Kind, Micros, UnsyncedOutcome};
 use crate::genesis::{MINING_SPAN, genesis, key, transfer};
+use crate::inclusion::InclusionChecker;
 use crate::node::Node;
 use crate::rng::TestRng;
 use crate::store::{Pending, Store};
@@ -64,7 +65,7 @@ pub struct Options {
     /// Faults to inject.
     pub faults: Faults,
     /// Set if drivers get idle time, in which the signing guards make signatures durable.
-    /// Without it, signatures are only in the logs, and no fault deletes those.
+    /// Without it, most signatures are only in the logs.
     pub has_idle_work: bool,
 }
 
@@ -178,6 +179,7 @@ struct World<E, F> {
     transfers: BTreeMap<TransactionId, Transaction>,
     bank: Bank,
     safety_checker: SafetyChecker,
+    inclusion: InclusionChecker,
     outcome: Outcome,
 }
 
@@ -197,8 +199,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             .map(|number| Node::new(key(number), &genesis))
             .collect();
         let mut chance = TestRng::new(options.seed.get());
-        // Losing the logs would also lose the signatures since the last idle work of the driver.
-        let has_amnesia = options.has_idle_work && options.faults == Faults::Benign;
+        let has_amnesia = options.faults == Faults::Benign;
         let faults = fault::draw(&mut chance, nodes.len(), has_amnesia);
         let mut world = Self {
             engine,
@@ -216,6 +217,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             bank: Bank::default(),
             safety_checker: SafetyChecker::new(kind),
             outcome: Outcome::default(),
+            inclusion: InclusionChecker::default(),
             genesis,
         };
         for number in 0..u64::from(options.transfers) {
@@ -339,12 +341,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         match agenda {
             ScheduledAction::StartFault(index) => match self.faults[index].kind.clone() {
                 Kind::Crash { who, tear } => self.crash_node(who, tear)?,
-                // A power failure may have taken the last record from its guard. Losing the log before the restart
-                // as well is outside the failure model (ADR 22).
-                Kind::Amnesia { who } if self.nodes[who].running.is_none() => {}
                 Kind::Amnesia { who } => {
-                    // Otherwise it would lose both records of its last signature.
-                    self.run_idle_work(who)?;
                     self.crash_node(who, UnsyncedOutcome::Lost)?;
                     self.nodes[who].lose_logs();
                 }
@@ -544,6 +541,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             }
             Command::Mine(block) => running.mining = block,
             Command::PublishBranch(_) => {}
+            Command::AddOwnVote(vote) => running.executor.add_vote(vote),
             Command::ServeHeaders { to, from } => {
                 let headers =
                     pyralog_forks::Message::Headers(self.nodes[who].store.serve_headers(from));
@@ -556,6 +554,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.safety_checker
                     .check_block(tip.height, tip.block, tip.tree.root())?;
                 running.pool.remove_included(&body.block);
+                self.inclusion.on_final(&body.block)?;
                 let batch = finalized.batch;
                 running.pending.push_back(Pending { batch, tip });
                 self.schedule_commit(who, finalized.next);
@@ -615,6 +614,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
     fn on_warning(&mut self, who: usize, warning: &Warning) -> Result<(), String> {
         match warning {
             Warning::LogLost { .. } if self.nodes[who].is_amnesiac => self.outcome.silenced += 1,
+            // The node goes on once the validators finalize again.
+            Warning::UnwitnessedFallback { .. } => {}
             Warning::Offence(offence) if self.is_faulty(offence.validator) => {
                 self.outcome.offences += 1;
             }
@@ -654,6 +655,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         running.pool.drop_used(&built.skipped);
         running.none_fits = !is_empty && built.block.transactions.is_empty();
         self.safety_checker.record_built(&built.block.header);
+        self.inclusion
+            .on_built(&built.block.header, running.pool.nonces());
         self.schedule_after(who, LEDGER_SPAN, Event::Built(built.block));
         Ok(())
     }
@@ -724,9 +727,17 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             attestations,
         ))) = message
         {
-            attestations
+            let last_final = self.nodes[who]
+                .running
+                .as_ref()
+                .map(|running| running.executor.ledger().info().block);
+            for one in attestations
                 .iter()
-                .try_for_each(|one| self.safety_checker.check_attestation(one))?;
+                .filter(|one| !is_faulty && one.validator == own.get().address())
+            {
+                self.safety_checker
+                    .check_attestation(one, last_final.unwrap_or(BlockId::ZERO))?;
+            }
         }
         for other in 0..self.nodes.len() {
             let peer = self.nodes[other].peer();

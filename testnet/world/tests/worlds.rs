@@ -149,17 +149,50 @@ fn pbft_withstands_recombined_messages() {
 }
 
 #[test]
-fn pos_withstands_replayed_messages() {
-    sweep(with_adversary, ConsensusKind::Pos, |_| AnyEngine::Idle);
+fn pos_withstands_recombined_messages() {
+    assert_covered(
+        sweep(with_adversary, ConsensusKind::Pos, |_| AnyEngine::Idle).offences,
+        20,
+    );
 }
 
 #[test]
-fn raft_network_never_forks() {
+fn mining_withstands_recombined_messages() {
+    for kind in [
+        ConsensusKind::Pow,
+        ConsensusKind::PowPos,
+        ConsensusKind::PosPowFallback,
+    ] {
+        sweep(with_adversary, kind, |_| AnyEngine::Idle);
+    }
+}
+
+#[test]
+fn raft_withstands_replayed_messages() {
+    sweep(with_adversary, ConsensusKind::Raft, raft);
+}
+
+/// This kind has staking here, so proposers add their late votes, and offenders leave the set.
+#[test]
+fn zoned_withstands_recombined_messages_and_lost_logs() {
+    sweep(with_adversary, ConsensusKind::Zoned, tendermint);
+    sweep(
+        |options| options.transfers = 8,
+        ConsensusKind::Zoned,
+        tendermint,
+    );
+}
+
+fn raft(own: Option<Address>) -> AnyEngine {
     let consensus = Consensus::Raft(RaftTiming {
         election_timeout: DurationMs::new(400),
         empty_block_interval: DurationMs::new(300),
     });
-    let raft = |own| AnyEngine::of(&consensus, own);
+    AnyEngine::of(&consensus, own)
+}
+
+#[test]
+fn raft_network_never_forks() {
     // A follower signs only once at a height, so it is rarely caught without its log.
     check_coverage(
         sweep(|options| options.validators = 3, ConsensusKind::Raft, raft),

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use pyralog_light::{Divergence, LightError, ProviderError, VerifyError};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::block::Header;
+use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::light_block::LightBlock;
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::validators::ValidatorSet;
@@ -49,18 +50,15 @@ fn count_valid(reports: &[Action], chain: &Chain) -> (usize, usize) {
     });
     let attackers = reports.iter().filter_map(|report| match report {
         Action::ReportLightClientAttack { evidence }
-            if evidence.canonical == chain.block(evidence.canonical.height.get()).header
-                && evidence
-                    .verify(GENESIS, &key(evidence.vote.validator))
-                    .is_ok() =>
+            if evidence.canonical == chain.block(evidence.canonical.height.get()).header =>
         {
-            Some(evidence.vote.validator)
+            evidence.verify(GENESIS, FinalityRule::Supermajority).ok()
         }
         _ => None,
     });
     (
         double_votes.count(),
-        attackers.collect::<BTreeSet<_>>().len(),
+        attackers.flatten().collect::<BTreeSet<_>>().len(),
     )
 }
 

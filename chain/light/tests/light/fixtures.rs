@@ -83,6 +83,9 @@ pub(crate) fn header(
         next_validators_root,
         parameters: ParametersHash::ZERO,
         seal: Seal::Empty,
+        era: pyralog_primitives::Era::new(0),
+        first_round: Round::FIRST,
+        attestations: Hash::ZERO,
     }
 }
 

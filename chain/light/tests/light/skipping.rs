@@ -4,10 +4,11 @@ use pyralog_light::{
     Checkpoint, LightError, Options, TrustLevel, TrustedState, VerifyError, verify_step,
 };
 use pyralog_primitives::attestation::{EpochCheckpoint, Link, QuorumLink};
+use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::validators::ValidatorSet;
-use pyralog_primitives::{BlockId, Epoch, Era, Height};
+use pyralog_primitives::{BlockId, Epoch, Era, Height, Signature};
 
 use crate::fixtures::{Chain, GENESIS, Node, key, member, options, set, time_of};
 
@@ -130,6 +131,7 @@ fn checkpoint_needs_its_own_block_and_validators() {
 fn attestations_count_only_under_proof_of_stake() {
     let chain = Chain::new(10, 100, |_| set(0..4));
     let mut block = chain.block(5);
+    block.header.seal = Seal::Slot(Signature::new([0; Signature::BYTES]));
     let (height, value) = (block.header.height, block.header.id());
     let checkpoint = |epoch| EpochCheckpoint {
         epoch: Epoch::new(epoch),

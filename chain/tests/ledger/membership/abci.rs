@@ -10,7 +10,9 @@ use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{Amount, Round};
 
-use super::actions::{TOKEN, account, create, double_vote, validator};
+use super::actions::{
+    TOKEN, account, consensus_key, create, double_vote, validator, validator_number,
+};
 use super::network::{Network, short_staking, staking_genesis};
 
 /// Executes a block of our own engine as an external one.
@@ -75,6 +77,10 @@ fn state_roots_are_equal_with_fixed_validators() {
     parts.membership = None;
     for validator in &mut parts.validators {
         validator.operator = None;
+        *validator = validator.clone().signed(
+            parts.chain_id.as_str(),
+            consensus_key(validator_number(validator.address())),
+        );
     }
     run(parts, |own, external| {
         assert_eq!(own.state_root, external.state_root);

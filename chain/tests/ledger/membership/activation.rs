@@ -53,10 +53,11 @@ fn set_of_epoch_end_signs_two_heights_later() {
 }
 
 #[test]
-fn departed_validator_leaves_set_two_heights_later() {
+fn departed_validator_leaves_set_at_epoch_end() {
     let mut network = Network::new(staking_genesis(&short_staking(), 2, &[100, 50]));
     network.run_to(3);
     network.submit(1, undelegate(1, None));
+    network.run_to(9);
     assert_next_block_elects(&mut network, &set_of(&[(0, 100)]));
 }
 

@@ -19,12 +19,13 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
 use super::actions::{
-    TOKEN, account, delegate, double_vote, propose, redelegate, registration, report, undelegate,
-    unjail, validator, validator_number, vote,
+    TOKEN, account, consensus_key, delegate, double_vote, propose, redelegate, registration,
+    report, undelegate, unjail, validator, validator_number, vote,
 };
 use super::harness::Harness;
 use super::model::Model;
 use super::network::{DAY, Network, SECOND, genesis_parts};
+use crate::fixtures::CHAIN_ID;
 
 /// Accounts that genesis funds.
 const FUNDED_COUNT: usize = 14;
@@ -78,18 +79,16 @@ impl Generator {
 
     pub(super) fn genesis(&mut self, kind: MembershipKind, supply_tokens: u128) -> GenesisParts {
         let (voting_period, timelock) = (self.ticks(&[6, 12]), self.ticks(&[0, 3, 6]));
-        let state_deposit = Amount::new(self.pick(&[0, TOKEN / 100, TOKEN, 3 * TOKEN]));
+        let state_deposit = Amount::new(self.pick(&[1, TOKEN / 100, TOKEN, 3 * TOKEN]));
         let membership = match kind {
             MembershipKind::Members => MembershipParameters::Members(MembersParameters {
                 voting_period,
                 timelock,
-                state_deposit,
                 free_transactions_per_block: self.pick(&[0, 2]),
             }),
             MembershipKind::Stake => MembershipParameters::Stake(Box::new(StakeParameters {
                 voting_period,
                 timelock,
-                state_deposit,
                 proposal_deposit: Amount::from_tokens(5),
                 epoch_blocks: BlockCount::new(self.pick(&[2, 5, 13])),
                 validator_count_max: self.pick(&[4, 7, 12]),
@@ -116,7 +115,13 @@ impl Generator {
         let mut balances = vec![part; FUNDED_COUNT];
         balances[0] += supply_tokens * TOKEN - stakes.iter().chain(&balances).sum::<u128>();
         let mut parts = genesis_parts(membership, &balances, &stakes);
-        parts.parameters.block_compute_max = Compute::new(self.pick(&[9_000_000, 50_000_000]));
+        let compute_min = if kind == MembershipKind::Stake {
+            40_000_000
+        } else {
+            9_000_000
+        };
+        parts.parameters.block_compute_max = Compute::new(self.pick(&[compute_min, 50_000_000]));
+        parts.parameters.state_deposit = state_deposit;
         let bound = ParameterRange {
             name: "base_fee_min".parse().unwrap(),
             min: ParameterValue::new(9),
@@ -126,6 +131,10 @@ impl Generator {
         if kind == MembershipKind::Stake {
             for validator in &mut parts.validators {
                 validator.commission = self.points(&[0, 1000, 3333, 10_000]);
+                *validator = validator.clone().signed(
+                    CHAIN_ID,
+                    consensus_key(validator_number(validator.address())),
+                );
             }
         }
         parts
@@ -377,6 +386,7 @@ impl Generator {
             1..=2 => ProposalContent::Upgrade(Upgrade {
                 release: "1.2.3".parse().unwrap(),
                 height: Height::new(model.height + self.pick(&[1, 2, 6, 10, 20, 40])),
+                rules_version: pyralog_primitives::RulesVersion::new(2),
             }),
             3..=4 => ProposalContent::CancelUpgrade,
             5..=7 if is_for_members => ProposalContent::AddMember {
@@ -418,7 +428,7 @@ impl Generator {
             ("voting_period", &[0, 4 * tick, 9 * tick, 25 * tick]),
             ("timelock", &[0, 2 * tick, 19 * tick]),
             ("base_fee_min", &[8, 9, 30, 31]),
-            ("block_compute_max", &[0, 8_000_000, 20_000_000]),
+            ("block_compute_max", &[0, 8_000_000, 40_000_000]),
             ("block_bytes_max", &[168 * 1024 - 1, 168 * 1024]),
             ("state_deposit", &[1]),
             ("unbonding_blocks", &[200]),

@@ -196,8 +196,8 @@ fn offender_with_smallest_share_leaves_full_list() {
     }
     harness.run_block();
     harness.run_block();
-    for first in (1..258).step_by(64) {
-        let accused = first..(first + 64).min(258);
+    for first in (1..258).step_by(16) {
+        let accused = first..(first + 16).min(258);
         // The two new validators have displaced two others by height 4.
         let vote = |n| double_vote(genesis, n, if n < 256 { 1 } else { 4 });
         harness.network.evidence = accused.map(vote).collect();

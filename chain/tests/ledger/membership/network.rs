@@ -9,6 +9,7 @@ use pyralog_genesis::{
     MembershipParameters, Parameters, StakeParameters,
 };
 use pyralog_primitives::action::Action;
+use pyralog_primitives::attestation::QuorumLink;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::{Certificate, Signers};
@@ -21,11 +22,11 @@ use pyralog_primitives::vote::{Evidence, VoteKind};
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{
     Address, Amount, BasisPoints, BlockCount, ByteCount, Compute, DurationMs, GenesisHash, Height,
-    Nonce, Round, SignBytes, TimestampMs, VotingPower,
+    Nonce, Round, SignBytes, Signature, TimestampMs, VotingPower,
 };
 
 use super::actions::{TOKEN, account, account_key, consensus_key, validator, validator_number};
-use crate::fixtures::{CHAIN_ID, MemoryStore, new_ledger, unsigned};
+use crate::fixtures::{CHAIN_ID, MemoryStore, new_ledger, record, unsigned};
 
 pub(super) const SECOND: u64 = 1000;
 pub(super) const DAY: u64 = 86_400 * SECOND;
@@ -37,6 +38,7 @@ pub(super) fn short_parameters() -> Parameters {
         block_compute_max: Compute::new(10_000_000_000),
         evidence_age_blocks_max: BlockCount::new(100),
         unbonding_blocks: BlockCount::new(100),
+        trusting_period: DurationMs::new(SECOND),
         ..Parameters::default()
     }
 }
@@ -72,10 +74,11 @@ pub(super) fn genesis_parts(
             name: format!("v{number}").parse().unwrap(),
             public_key: key.public_key(),
             stake: Amount::new(*units),
-            possession: key.sign(&SignBytes::proof_of_possession(CHAIN_ID, &key.public_key())),
+            possession: Signature::new([0; Signature::BYTES]),
             operator: Some(account(number)),
             commission: BasisPoints::ZERO,
         }
+        .signed(CHAIN_ID, key)
     });
     GenesisParts {
         chain_id: CHAIN_ID.parse().unwrap(),
@@ -86,6 +89,7 @@ pub(super) fn genesis_parts(
         accounts: accounts.collect(),
         validators: validators.collect(),
         bootstrap: Vec::new(),
+        application: None,
     }
 }
 
@@ -151,6 +155,7 @@ pub(super) struct Network {
     pub(super) proposer: Option<Address>,
     pub(super) offline: BTreeSet<Address>,
     pub(super) evidence: Vec<Evidence>,
+    pub(super) attestations: Option<Box<QuorumLink>>,
     pub(super) transactions: Vec<Transaction>,
     pending_counts: BTreeMap<usize, u64>,
 }
@@ -168,6 +173,7 @@ impl Network {
             proposer: None,
             offline: BTreeSet::new(),
             evidence: Vec::new(),
+            attestations: None,
             transactions: Vec::new(),
             pending_counts: BTreeMap::new(),
         }
@@ -223,9 +229,14 @@ impl Network {
         let nonce = self.account_state(sender).nonce.get();
         let chain: ChainState = self.read(&StateKey::Chain).unwrap();
         let pending = self.pending_counts.entry(sender).or_default();
-        let compute = 2000 + 400_000 * actions.len() as u64;
+        let is_attack = matches!(actions[..], [Action::ReportLightClientAttack { .. }]);
+        let compute = if is_attack {
+            2_000_000
+        } else {
+            2000 + 400_000 * actions.len() as u64
+        };
         let bytes = |action: &Action| match action {
-            Action::ReportLightClientAttack { .. } => 2000,
+            Action::ReportLightClientAttack { .. } => 4000,
             _ => 1000,
         };
         let units = u128::from(compute) + actions.iter().map(bytes).sum::<u128>();
@@ -253,6 +264,7 @@ impl Network {
             proposer: self.proposer.or(first).unwrap(),
             parent_certificate: self.certificate.clone(),
             evidence: self.evidence.clone(),
+            attestations: self.attestations.clone(),
         }
     }
 
@@ -280,6 +292,7 @@ impl Network {
         self.certificate = Some(certificate.clone());
         let batch = self.ledger.finalize_block(&proposal.id, certificate);
         let batch = batch.unwrap();
+        record(&self.genesis, &batch);
         self.store.write(&batch.write_set);
         self.ledger.commit(header.height);
         batch

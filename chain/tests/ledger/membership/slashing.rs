@@ -4,10 +4,15 @@ use pyralog_chain::membership::ValidatorStatus;
 use pyralog_genesis::StakeParameters;
 use pyralog_primitives::{Amount, BasisPoints, BlockCount, TimestampMs};
 
-use super::actions::{TOKEN, delegate, double_vote, redelegate, report, undelegate, validator};
+use super::actions::{
+    TOKEN, delegate, double_vote, redelegate, report, undelegate, unjail, validator,
+};
 use super::network::{Network, SECOND, set_of, short_staking, staking_genesis};
 
 const DELEGATOR: usize = 4;
+
+/// Deposit for a key with 8 bytes.
+const OFFENCE_DEPOSIT: u128 = 10_080_000;
 
 /// Returns a network whose validators have 80%, 10%, 6% and 4% of the power. The first proposes.
 fn network_with(parameters: &StakeParameters) -> Network {
@@ -41,7 +46,7 @@ fn operator_never_gains_by_reporting_itself() {
             let fee = network.run_block().receipts[0].fee_paid.get();
             assert!(network.stake(3) < stake);
             let own_loss = (stake - network.stake(3)) * own / (own + delegated);
-            let reward = network.balance(3) + fee - balance;
+            let reward = network.balance(3) + fee + OFFENCE_DEPOSIT - balance;
             assert!(
                 reward <= own_loss / 10,
                 "{own} and {delegated}: {reward} for {own_loss}"
@@ -65,7 +70,10 @@ fn small_offender_loses_minimum_once() {
     let fee = network.run_block().receipts[0].fee_paid.get();
     // 9 × 4%² is 1.44%, so 5% of 4,000 are slashed. The reporter receives 5% of those 200.
     assert_eq!(network.stake(3), 3800 * TOKEN);
-    assert_eq!(network.balance(DELEGATOR), 1_000_010 * TOKEN - fee);
+    assert_eq!(
+        network.balance(DELEGATOR),
+        1_000_010 * TOKEN - fee - OFFENCE_DEPOSIT
+    );
     assert_eq!(network.economy().burned.get(), 190 * TOKEN);
     assert_eq!(
         network.validator_state(3).status,
@@ -187,4 +195,145 @@ fn small_validator_is_not_jailed_before_its_turn_to_propose() {
         network.validator_state(3).status,
         ValidatorStatus::Candidate
     );
+}
+
+#[test]
+fn proposer_that_never_votes_is_jailed_and_one_that_adds_its_vote_is_not() {
+    for adds_vote in [false, true] {
+        let mut network = network_with(&StakeParameters {
+            downtime_window_blocks: BlockCount::new(100),
+            ..short_staking()
+        });
+        for height in 1..=60 {
+            let is_its_turn = height % 10 == 0 && network.current_set().count() == 4;
+            network.proposer = Some(validator(usize::from(is_its_turn)));
+            network.offline = [validator(1)].into();
+            if adds_vote && height % 10 == 9 {
+                network.offline.clear();
+            }
+            network.run_block();
+        }
+        assert_eq!(
+            network.validator_state(1).status == ValidatorStatus::Candidate,
+            adds_vote
+        );
+    }
+}
+
+#[test]
+fn evidence_expires_and_stake_returns_only_after_both_blocks_and_time() {
+    // Evidence lasts 100 blocks and 20 s.
+    for (interval, height, is_liable) in [
+        (1, 300, true),
+        (10 * SECOND, 90, true),
+        (SECOND, 120, false),
+    ] {
+        let mut network = network_with(&short_staking());
+        network.interval = interval;
+        network.submit(3, undelegate(3, Some(1000 * TOKEN)));
+        network.run_to(height);
+        assert_eq!(network.economy().queue_head == 0, is_liable);
+        network.evidence = vec![double_vote(network.hash(), 3, 1)];
+        assert_eq!(
+            network.propose().block.evidence.len() == 1,
+            is_liable,
+            "{interval}"
+        );
+    }
+}
+
+#[test]
+fn unbonding_time_counts_from_the_last_bonded_block() {
+    let mut network = network_with(&short_staking());
+    network.submit(3, undelegate(3, Some(1000 * TOKEN)));
+    network.interval = 10 * SECOND;
+    network.run_to(11);
+    network.interval = 1;
+    network.run_to(200);
+    assert_eq!(network.economy().queue_head, 0);
+}
+
+fn with_long_epochs(stakes: &[u128]) -> Network {
+    let mut network = Network::new(staking_genesis(
+        &StakeParameters {
+            epoch_blocks: BlockCount::new(200),
+            ..with_self_stake_of_1000()
+        },
+        stakes.len(),
+        stakes,
+    ));
+    network.proposer = Some(validator(0));
+    network
+}
+
+#[test]
+fn leaving_and_returning_changes_the_set_only_at_the_end_of_an_epoch() {
+    let mut network = with_long_epochs(&[10_000_000, 1000, 1000]);
+    for turn in 0..20 {
+        let (leaving, returning) = (1 + turn % 2, 2 - turn % 2);
+        network.submit(leaving, undelegate(leaving, Some(TOKEN)));
+        if turn > 0 {
+            network.submit_with_tip(
+                returning,
+                vec![delegate(returning, TOKEN), unjail(returning)],
+                0,
+            );
+        }
+        network.run_block();
+    }
+    network.run_to(200);
+    assert_eq!(network.ledger.rules().era().get(), 0);
+    network.run_block();
+    assert_eq!(network.current_set().count(), 2);
+}
+
+#[test]
+fn small_offenders_leave_in_groups_and_a_large_one_at_once() {
+    let mut network = with_long_epochs(&[800_000, 200_000, 1000, 1000, 1000]);
+    // A removal lets no new stake in.
+    network.submit(0, delegate(0, 5000 * TOKEN));
+    network.run_block();
+    (2..5).for_each(|accused| include_evidence(&mut network, accused, 1));
+    network.run_to(102);
+    assert_eq!(network.current_set().count(), 4);
+    network.run_block();
+    assert_eq!(
+        *network.current_set(),
+        set_of(&[(0, 800_000), (1, 200_000)])
+    );
+    include_evidence(&mut network, 1, 100);
+    network.run_block();
+    assert_eq!(
+        (
+            network.current_set().count(),
+            network.ledger.rules().era().get()
+        ),
+        (1, 3)
+    );
+}
+
+#[test]
+fn blocks_record_a_bounded_number_of_offences_of_a_validator() {
+    let mut network = network_with(&short_staking());
+    network.run_to(80);
+    let evidence: Vec<_> = (1..=80)
+        .map(|height| double_vote(network.hash(), 3, height))
+        .collect();
+    let mut recorded = Vec::new();
+    for _ in 0..6 {
+        network.evidence = evidence.clone();
+        recorded.extend(network.run_block().block.evidence.iter().copied());
+    }
+    assert_eq!(recorded.len(), 64);
+    // Others are not immune, and a report pays for a further one.
+    include_evidence(&mut network, 2, 80);
+    assert_eq!(
+        network.validator_state(2).status,
+        ValidatorStatus::Tombstoned
+    );
+    network.submit(
+        DELEGATOR,
+        report(evidence.iter().find(|one| !recorded.contains(one)).unwrap()),
+    );
+    network.run_block();
 }

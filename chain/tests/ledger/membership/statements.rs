@@ -10,7 +10,7 @@ use pyralog_primitives::governance::{ProposalContent, VoteOption};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Relation, ShieldedKind, StatementId};
-use pyralog_primitives::{Amount, DurationMs, ProposalId, SignBytes};
+use pyralog_primitives::{Amount, DurationMs, ProposalId};
 use pyralog_zk::groth16::development_keys;
 
 use super::actions::{TOKEN, consensus_key, propose, vote};
@@ -20,9 +20,9 @@ use crate::shielded::fixtures::SAMPLES;
 fn network(chain_id: &str) -> Network {
     let mut parts = staking_genesis(&short_staking(), 1, &[100]);
     parts.chain_id = chain_id.parse().unwrap();
-    let key = consensus_key(0);
-    let message = SignBytes::proof_of_possession(chain_id, &key.public_key());
-    parts.validators[0].possession = key.sign(&message);
+    parts.validators[0] = parts.validators[0]
+        .clone()
+        .signed(chain_id, consensus_key(0));
     Network::new(parts)
 }
 
@@ -169,7 +169,7 @@ fn passed_proposals_register_each_id_once_and_the_latest_key_guards_the_pool() {
 #[test]
 fn sender_pays_the_deposit_of_shielding_and_the_notes_that_of_a_transfer() {
     let mut network = network("dev-1");
-    let deposit = 5 * TOKEN / 100;
+    let deposit = 6 * TOKEN / 100;
     let shield = ShieldedKind::Shield {
         amount: Amount::from_tokens(10),
     };

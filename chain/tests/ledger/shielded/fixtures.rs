@@ -20,6 +20,7 @@ use rand_core::SeedableRng;
 
 use crate::fixtures::{
     MemoryStore, address, body, commit_next_block, draft, genesis, key, new_ledger,
+    without_deposits,
 };
 
 pub(super) const FEE: Amount = Amount::from_tokens(1);
@@ -140,7 +141,7 @@ impl Chain {
     }
 
     pub(super) fn with_parameters(parameters: Parameters) -> Self {
-        let genesis = genesis(1, Amount::from_tokens(1_000), parameters);
+        let genesis = genesis(1, Amount::from_tokens(1_000), without_deposits(parameters));
         let (ledger, store) = new_ledger(&genesis, ByteCount::new(1 << 30));
         Self {
             genesis,

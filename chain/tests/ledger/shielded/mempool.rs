@@ -245,3 +245,18 @@ fn flood_of_proofs_does_not_fill_a_batch() {
     );
     assert_eq!(node.verify_batch(), ["replacement_underpriced"; 8]);
 }
+
+#[test]
+fn reorg_evicts_the_spend_of_an_abandoned_note() {
+    let mut node = Node::after(&[&SAMPLES.shield]);
+    node.submit(1, &SAMPLES.transfer);
+    assert_eq!(node.verify_batch(), ["admitted"]);
+    assert!(
+        node.pool
+            .recheck_shielded(NOW, &node.chain)
+            .unwrap()
+            .is_empty()
+    );
+    node.pool.recheck_shielded(NOW, &Chain::after(&[])).unwrap();
+    assert!(node.pool.is_empty());
+}

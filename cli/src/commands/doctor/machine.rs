@@ -5,8 +5,9 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::Path;
 
+use pyralog_chain::memory_min;
 use pyralog_config::Settings;
-use pyralog_genesis::format_time;
+use pyralog_genesis::{ConsensusKind, Parameters, format_time};
 use rustix::fs::{Access, access, statvfs};
 use rustix::process::{Resource, getrlimit};
 
@@ -118,7 +119,10 @@ fn is_in_memory(_: &Path) -> bool {
 fn check_memory(settings: &Settings, limits: &mut Section<'_>) {
     let budgets = [
         settings.store.cache,
-        settings.ledger.memory_max,
+        settings.ledger.memory_max.max(memory_min(
+            &Parameters::default(),
+            ConsensusKind::Tendermint,
+        )),
         settings.mempool.bytes_max,
         settings.rpc.unsent_bytes_max,
     ];

@@ -5,6 +5,7 @@ mod rpc_proxy;
 mod sql_proxy;
 mod verifier;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -13,7 +14,8 @@ use pyralog_console::{format_table, genesis};
 use pyralog_genesis::{format_period, format_time};
 use pyralog_light::{Divergence, LightError, TrustedState};
 use pyralog_primitives::action::Action;
-use pyralog_primitives::{DurationMs, Height, TimestampMs};
+use pyralog_primitives::finality::FinalityRule;
+use pyralog_primitives::{DurationMs, Height, PublicKey, TimestampMs};
 use serde_json::json;
 use tokio::runtime;
 
@@ -37,6 +39,8 @@ pub(crate) enum LightClientError {
         file = .0.display()
     )]
     Attack(PathBuf),
+    #[error("--trusting-period exceeds that of the network, beyond which validators can lie without a penalty; pass {} or less", format_period(*.0))]
+    TrustTooLong(DurationMs),
     #[error(
         "the latest header of the node, height {height}, is from {}, which is more than {} ago; the node is behind or \
          withholds blocks. Use another node, or raise --max-age",
@@ -92,7 +96,7 @@ pub(super) fn print_trust_anchor(
         Some(checkpoint) => state_at(checkpoint, &genesis, &context.node()?)?,
         None => TrustedState::from_genesis(&genesis),
     };
-    let anchor = json!({ "trusted": trusted, "options": options(args, &genesis) });
+    let anchor = json!({ "trusted": trusted, "options": options(args, &genesis)? });
     Ok(context.console.print(&format!("{anchor:#}\n"), &anchor)?)
 }
 
@@ -138,31 +142,39 @@ pub(super) fn report(
         against_primary,
         against_witness,
     } = json_file::read(file, "pyralog light sync", context.console)?;
-    let (mut accused, mut reports) = (Vec::new(), Vec::new());
+    let (mut accused, mut reports) = (BTreeSet::new(), Vec::new());
     let status = context.node()?.request(PyralogClient::node_status)?;
     for action in against_primary.into_iter().chain(against_witness) {
         // A file from someone else must not make the user sign other actions.
-        let validator = match &action {
-            Action::ReportEvidence { evidence } => evidence.accused(),
-            Action::ReportLightClientAttack { evidence } => evidence.vote.validator,
+        let validators = match &action {
+            Action::ReportEvidence { evidence } => vec![evidence.accused()],
+            Action::ReportLightClientAttack { evidence } => evidence
+                .verify(status.genesis, FinalityRule::Majority)
+                .iter()
+                .flatten()
+                .map(PublicKey::address)
+                .collect(),
             _ => continue,
         };
-        if accused.contains(&validator) {
+        if validators
+            .iter()
+            .all(|validator| accused.contains(validator))
+        {
             continue;
         }
         match simulated_failure(&action, &status, sending, context)?.as_deref() {
             None => reports.push(action),
             Some("duplicate_evidence") => {}
-            // Later evidence against the same validator may still succeed.
+            // Later evidence against the same validators may still succeed.
             Some(_) => continue,
         }
-        accused.push(validator);
+        accused.extend(validators);
     }
     if reports.is_empty() {
         return Err(LightClientError::NothingToReport.into());
     }
     context
         .console
-        .info(format_args!("reporting {} validators", reports.len()));
+        .info(format_args!("reporting {} validators", accused.len()));
     send_each(reports, sending, context)
 }

@@ -202,6 +202,13 @@ impl Proxy {
         let mut verifier = self.verifier();
         let (value, header) = verifier.state(StateKey::Chain)?;
         let (parent, genesis) = (verifier.parent(&header)?, verifier.genesis());
+        let base_fee = decode::<ChainState>(&value.unwrap_or_default())?.base_fee;
+        // Nothing proves it; each client bounds what it offers.
+        let suggested_tip = self
+            .node
+            .request(PyralogClient::node_status)
+            .map(|status| status.suggested_tip)
+            .unwrap_or_default();
         Ok(json!(NodeStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             chain_id: genesis.chain_id().to_string(),
@@ -217,8 +224,9 @@ impl Proxy {
             syncing: false,
             peers: 0,
             pending: 0,
-            base_fee: decode::<ChainState>(&value.unwrap_or_default())?.base_fee,
+            base_fee,
             validator: None,
+            suggested_tip,
         }))
     }
 

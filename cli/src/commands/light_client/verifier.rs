@@ -49,9 +49,15 @@ pub(in crate::commands) struct Verifier {
     has_new_checkpoint: bool,
 }
 
-pub(super) fn options(args: &TrustOptions, genesis: &Genesis) -> Options {
+pub(super) fn options(args: &TrustOptions, genesis: &Genesis) -> Result<Options, LightClientError> {
     let defaults = Options::for_network(genesis);
-    Options {
+    if let Some(max) = defaults
+        .trusting_period
+        .filter(|max| args.trusting_period > Some(*max))
+    {
+        return Err(LightClientError::TrustTooLong(max));
+    }
+    Ok(Options {
         trusting_period: args.trusting_period.or(defaults.trusting_period),
         accepts_attestations: args.accept_attestations || defaults.accepts_attestations,
         trust_level: match args.trust_level {
@@ -59,7 +65,7 @@ pub(super) fn options(args: &TrustOptions, genesis: &Genesis) -> Options {
             TrustLevel::TwoThirds => pyralog_light::TrustLevel::TwoThirds,
         },
         ..defaults
-    }
+    })
 }
 
 /// Downloads the validators of a checkpoint.
@@ -127,7 +133,7 @@ impl Verifier {
         Ok(Self {
             client: LightClient::new(
                 trusted,
-                options(&args.trust, &genesis),
+                options(&args.trust, &genesis)?,
                 provider(Arc::clone(&node)),
                 witnesses,
             ),

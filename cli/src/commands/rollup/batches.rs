@@ -5,7 +5,7 @@ use pyralog_console::Console;
 use pyralog_genesis::format_time;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::rollup::RollupAction;
-use pyralog_primitives::{Amount, BlockCount, SecretKey};
+use pyralog_primitives::{BlockCount, SecretKey};
 use pyralog_sequencer::{Mempool, Prover, UnprovedBatch};
 use pyralog_setup::DevCircuit;
 use pyralog_zk::rollup::{RollupCircuit, RollupSystem};
@@ -74,7 +74,7 @@ impl<'a> BatchSubmitter<'a> {
             sender: self.key.public_key(),
             variable_compute: pyralog_primitives::Compute::new(0),
             actions: List::new(actions).expect("one action is not too many"),
-            tip: Amount::ZERO,
+            tip: None,
             effort: None,
             fee_max: None,
             nonce: None,

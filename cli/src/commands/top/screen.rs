@@ -411,6 +411,7 @@ mod tests {
             "version": evil, "chain_id": evil, "genesis": hash, "consensus": evil, "height": "50", "block": hash,
             "time": "50000", "state_root": hash, "oldest": "0", "syncing": false, "peers": 1, "pending": 0,
             "base_fee": "1", "validator": null,
+            "suggested_tip": "0",
         });
         let peer = json!({
             "peer": hash, "address": evil, "outbound": true, "connected_at": "0", "reputation": 0, "validator": null,

@@ -96,6 +96,9 @@ impl Chain {
             next_validators_root: set,
             parameters: ParametersHash::ZERO,
             seal: Seal::Empty,
+            era: pyralog_primitives::Era::new(0),
+            first_round: Round::FIRST,
+            attestations: Hash::ZERO,
         };
         let certificate = self.certify(header.id());
         ChainProof::new(Claim::State { proof }, header, certificate)

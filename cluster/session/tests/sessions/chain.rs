@@ -96,10 +96,14 @@ impl TestChain {
                 next_validators_root: empty,
                 parameters: ParametersHash::ZERO,
                 seal: Seal::Empty,
+                era: pyralog_primitives::Era::new(0),
+                first_round: pyralog_primitives::Round::FIRST,
+                attestations: Hash::ZERO,
             },
             transactions: List::default(),
             evidence: List::default(),
             parent_certificate: None,
+            attestations: None,
         };
         let batch = CommitBatch {
             certificate: Certificate::Solo {

@@ -157,6 +157,7 @@ impl Chain {
             transactions: List::new(transactions).unwrap(),
             evidence: List::default(),
             parent_certificate: self.commits.last().map(|last| last.certificate.clone()),
+            attestations: None,
         };
         let certificate = Certificate::Solo {
             height,
@@ -297,6 +298,9 @@ fn header(height: Height, parent: BlockId, drawn: u64) -> Header {
         next_validators_root: nothing,
         parameters: ParametersHash::ZERO,
         seal: Seal::Empty,
+        era: pyralog_primitives::Era::new(0),
+        first_round: pyralog_primitives::Round::FIRST,
+        attestations: Hash::ZERO,
     }
 }
 

@@ -82,6 +82,7 @@ pub(crate) fn settings(consensus: Consensus, validators: Arc<ValidatorSet>) -> S
         drift_max: DurationMs::new(500),
         validator: None,
         is_miner: false,
+        fallback_checkpoint: None,
     }
 }
 
@@ -117,12 +118,16 @@ pub(crate) fn block(
         next_validators_root: MerkleRoot::ZERO,
         parameters: ParametersHash::ZERO,
         seal,
+        era: Era::new(0),
+        first_round: pyralog_primitives::Round::FIRST,
+        attestations: Hash::ZERO,
     };
     Block {
         header,
         transactions: List::default(),
         evidence: List::default(),
         parent_certificate: None,
+        attestations: None,
     }
 }
 

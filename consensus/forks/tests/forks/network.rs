@@ -21,7 +21,7 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{Address, Height, PublicKey, TimestampMs};
+use pyralog_primitives::{Address, BlockId, Height, PublicKey, TimestampMs};
 
 use crate::fixtures::{
     GENESIS, HashVerifier, Random, START, at, block, key, settings, sign, solve, validators,
@@ -76,6 +76,8 @@ pub(crate) struct Network {
     pub(crate) links: Vec<QuorumLink>,
     attestations: BTreeMap<Address, Vec<Link>>,
     pub(crate) evidence: Vec<Evidence>,
+    /// Setting of the processes that start from now on.
+    pub(crate) fallback_checkpoint: Option<BlockId>,
     /// Number of times that a head was replaced by a block of another branch.
     pub(crate) reorganization_count: usize,
 }
@@ -116,6 +118,7 @@ impl Network {
             links: Vec::new(),
             attestations: BTreeMap::new(),
             evidence: Vec::new(),
+            fallback_checkpoint: None,
             reorganization_count: 0,
         }
     }
@@ -271,6 +274,7 @@ impl Network {
         let settings = Settings {
             validator: Some(process.key.address()),
             is_miner: self.hash_rates[index] > 0,
+            fallback_checkpoint: self.fallback_checkpoint,
             ..settings(self.consensus, Arc::clone(&self.validators))
         };
         let last_final = process.chain.last().map_or(
@@ -458,6 +462,9 @@ impl Network {
             draft.seal,
             index as u8,
         );
+        if let Some(quorum) = &draft.attestations {
+            (block.header.attestations, block.attestations) = (quorum.hash(), Some(quorum.clone()));
+        }
         if let Seal::Work(seal) = draft.seal {
             let mean =
                 seal.target.difficulty().get() as f64 * 1_000.0 / self.hash_rates[index] as f64;

@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use pyralog_consensus::verify_certificate;
 use pyralog_forks::{Effect, Input, Message, Violation, slot_proposer};
 use pyralog_genesis::{ConsensusKind, Slots};
+use pyralog_primitives::attestation::{Attestation, EpochCheckpoint, Link};
 use pyralog_primitives::block::{Header, Seal};
 use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
+use pyralog_primitives::codec::List;
 use pyralog_primitives::finality::FinalityRule;
-use pyralog_primitives::{DurationMs, Epoch, Height, TimestampMs};
+use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::{DurationMs, Epoch, Era, Height, TimestampMs};
 
 use crate::fixtures::{GENESIS, HashVerifier, Random, START, block, key, sign, validators};
 use crate::network::{Fault, Network};
@@ -268,4 +271,162 @@ fn link_with_the_signatures_of_another_one_is_a_violation() {
             .any(|effect| matches!(effect, Effect::Penalize(0, Violation::Link(_)))),
         "{effects:?}"
     );
+}
+
+#[test]
+fn blocks_have_the_attestations_that_came_after_the_quorum() {
+    let mut network = Network::new(fast(ConsensusKind::Pos, &[]), &[70, 10, 10, 10], 0, 0);
+    network.faults.push((0..u64::MAX, Fault::Down(0b1000)));
+    network.run_until(10_000);
+    for (block, _) in &network.chain(0)[10..] {
+        assert_eq!(
+            block
+                .attestations
+                .as_ref()
+                .unwrap()
+                .signers
+                .power(&network.validators)
+                .get(),
+            90
+        );
+    }
+}
+
+#[test]
+fn nodes_report_two_blocks_for_one_slot() {
+    let mut network = Network::new(fast(ConsensusKind::Pos, &[]), &[1; 4], 1, 0);
+    network.run_until(5_000);
+    assert!(
+        network
+            .evidence
+            .iter()
+            .any(|evidence| matches!(evidence, Evidence::DoubleSlot { .. }))
+    );
+    assert!(
+        network
+            .evidence
+            .iter()
+            .all(|evidence| evidence.accused() == key(0).address())
+    );
+}
+
+/// Process 0 finalizes all along. Process 1 mines on an old block, and is the only peer of process 2 at its start.
+#[test]
+fn joining_or_returning_node_finalizes_no_fallback_that_it_has_not_witnessed() {
+    for absent_from in [0, 5_000] {
+        let mut network = Network::new(
+            fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]),
+            &[100_000, 1, 1],
+            0,
+            0,
+        );
+        network.hash_rates = vec![0, 3 * network.hash_rates[1], 0];
+        network.faults = vec![
+            (absent_from..80_000, Fault::Partition(0b001)),
+            (absent_from..60_000, Fault::Down(0b100)),
+        ];
+        network.run_until(80_000);
+        let has_mined = |network: &Network, index| {
+            network
+                .chain(index)
+                .iter()
+                .any(|(block, _)| block.header.seal.is_work())
+        };
+        assert!(has_mined(&network, 1) && !has_mined(&network, 2));
+        network.run_until(90_000);
+        assert_eq!(network.chain(2)[100].0, network.chain(0)[100].0);
+    }
+}
+
+#[test]
+fn node_joins_a_real_fallback_with_a_checkpoint() {
+    let mut network = Network::new(
+        fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]),
+        &[100_000, 1, 1],
+        0,
+        0,
+    );
+    network.hash_rates = vec![0, 3 * network.hash_rates[1], 0];
+    network.faults = vec![
+        (5_000..u64::MAX, Fault::Down(0b001)),
+        (0..60_000, Fault::Down(0b100)),
+    ];
+    network.run_until(59_000);
+    network.fallback_checkpoint = network.chain(1).last().map(|(block, _)| block.id());
+    network.run_until(90_000);
+    assert!(network.chain(2).len() + 2 >= network.chain(1).len() && !network.has_conflict());
+}
+
+#[test]
+fn validators_return_to_a_long_fallback_without_a_checkpoint() {
+    let mut network = Network::new(
+        fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]),
+        &[1; 4],
+        0,
+        0,
+    );
+    network.faults.push((10_000..400_000, Fault::Down(0b1100)));
+    network.run_until(400_000);
+    assert!(network.chain(0).len() > 3 * UNFINALIZED_COUNT_MAX);
+    network.run_until(450_000);
+    assert!(!network.has_conflict() && network.slashable().is_empty());
+    assert!(
+        (0..4).all(|index| verifies_offline(&network, &network.chain(index).last().unwrap().1))
+    );
+}
+
+#[test]
+fn node_that_restarts_during_a_fallback_waits_the_whole_delay_for_honest_peers() {
+    let consensus = fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]);
+    let mut network = Network::new(consensus, &[100_000, 1, 1], 0, 0);
+    network.hash_rates = vec![0, 3 * network.hash_rates[1], 0];
+    network.faults = vec![
+        (5_000..u64::MAX, Fault::Down(0b001)),
+        (50_000..52_000, Fault::Down(0b100)),
+    ];
+    network.run_until(51_000);
+    let length = network.chain(2).len();
+    assert!(network.chain(2)[length - 1].0.header.seal.is_work());
+    network.run_until(56_900);
+    assert_eq!(network.chain(2).len(), length);
+    network.run_until(90_000);
+    assert!(network.chain(2).len() + 2 >= network.chain(1).len());
+}
+
+#[test]
+fn distant_attestations_in_a_stall_make_no_validator_immune() {
+    let consensus = fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]);
+    let mut network = Network::new(consensus, &[1; 4], 0, 0);
+    network.faults.push((0..u64::MAX, Fault::Down(0b1101)));
+    network.run_until(30_000);
+    let epoch = consensus
+        .slots()
+        .unwrap()
+        .epoch_at(TimestampMs::new(START.get() + 30_000));
+    let near = network.chain(1).len() as u64;
+    let reported = [1_000_000, 1_000_001, near, near + 1].map(|height| {
+        let link = Link {
+            era: Era::new(0),
+            source: EpochCheckpoint::ERA_START,
+            target: EpochCheckpoint {
+                epoch,
+                height: Height::new(height),
+                ..EpochCheckpoint::ERA_START
+            },
+        };
+        let attestation = Attestation {
+            link,
+            validator: key(0).address(),
+            signature: sign(key(0), &link.sign_bytes(GENESIS)),
+        };
+        let message = Message::Attestations(List::new(vec![attestation]).unwrap());
+        network
+            .effects_of(1, Input::Message(0, message))
+            .into_iter()
+            .find_map(|effect| match effect {
+                Effect::Report(evidence) => Some(evidence.offence().height.get()),
+                _ => None,
+            })
+    });
+    assert_eq!(reported, [None, None, None, Some(near)]);
 }

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use pyralog_disk::{Crash, Disk, MemoryDisk};
-use pyralog_guard::{AttestationGuard, OpenError};
+use pyralog_guard::{AttestationGuard, OpenError, StakeWatermark};
 use pyralog_primitives::attestation::{EpochCheckpoint, Link};
-use pyralog_primitives::{Address, BlockId, ByteCount, Epoch, Era, GenesisHash, Hash};
+use pyralog_primitives::{Address, BlockId, ByteCount, Epoch, Era, GenesisHash, Hash, TimestampMs};
 
 const ADDRESS: Address = Address::new([1; Address::BYTES]);
 
@@ -92,6 +92,27 @@ fn every_changed_byte_is_detected() {
             assert!(matches!(open(&disk), Err(OpenError::Damaged { .. })));
         }
     }
+}
+
+#[test]
+fn import_raises_source_target_and_slot_separately() {
+    let disks = [MemoryDisk::new(), MemoryDisk::new()];
+    let [mut one, mut other] = disks.each_ref().map(|disk| open(disk).unwrap());
+    assert!(one.approve(&link(0, 2, 9, 0)).unwrap() && other.approve(&link(0, 5, 6, 0)).unwrap());
+    assert!(other.approve_slot(TimestampMs::new(7)).unwrap());
+    one.import(other.watermark()).unwrap();
+    one.import(StakeWatermark::default()).unwrap();
+    disks[0].crash(Crash::Lost);
+    let mut one = open(&disks[0]).unwrap();
+    assert_eq!(
+        [(4, 10), (5, 9), (5, 10)]
+            .map(|(source, target)| one.approve(&link(0, source, target, 1)).unwrap()),
+        [false, false, true]
+    );
+    assert_eq!(
+        [6, 7, 8, 8].map(|time| one.approve_slot(TimestampMs::new(time)).unwrap()),
+        [false, false, true, false]
+    );
 }
 
 proptest! {

@@ -69,8 +69,8 @@ fn claims(evidence: &Evidence, genesis: GenesisHash) -> Option<[(SignBytes, Sign
                 [first, second].map(|one| (one.sign_bytes(genesis), one.signature)),
             )
         }
-        // These engines have no attestations.
-        Evidence::ConflictingAttestations { .. } => return None,
+        // These engines have no attestations and no slots.
+        Evidence::ConflictingAttestations { .. } | Evidence::DoubleSlot { .. } => return None,
     };
     is_conflict.then_some(claims)
 }

@@ -57,12 +57,16 @@ fn block_at_time(time: u64, transactions: Vec<Transaction>) -> Block {
         next_validators_root: MerkleRoot::ZERO,
         parameters: ParametersHash::ZERO,
         seal: Seal::Empty,
+        era: pyralog_primitives::Era::new(0),
+        first_round: pyralog_primitives::Round::FIRST,
+        attestations: pyralog_primitives::Hash::ZERO,
     };
     Block {
         header,
         transactions: List::new(transactions).unwrap(),
         evidence: List::default(),
         parent_certificate: None,
+        attestations: None,
     }
 }
 

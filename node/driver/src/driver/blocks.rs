@@ -48,14 +48,16 @@ pub(super) const REQUEST_TRANSACTION_COUNT_MAX: usize = 16_384;
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Handles a block that the ledger built and executed for this node.
     pub(super) fn on_built(&mut self, block: &Arc<Block>) -> Result<(), Halt> {
+        let mut block = Arc::clone(block);
+        if block.header.first_round != self.first_round() {
+            Arc::make_mut(&mut block).header.first_round = self.first_round();
+        }
         let (height, id) = (block.header.height, block.id());
         if height != self.current.height || !matches!(self.stage, Stage::Deciding) {
             return Ok(());
         }
         self.has_pending = false;
-        let candidate = self
-            .candidates
-            .add_body(FullBlock::verified(Arc::clone(block)));
+        let candidate = self.candidates.add_body(FullBlock::verified(block));
         candidate.validity = Validity::Known(true);
         // The block is not binding without a signature. So peers can look up its
         // transactions while this node makes its proposal durable.
@@ -111,7 +113,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         };
         // A proposal names only an id, which may be that of a block of any height.
-        if !self.current.is_parent_of(&body.block.header) {
+        if !self.current.is_parent_of(&body.block.header)
+            || body.block.header.first_round != self.first_round()
+        {
             self.complete_check(block, Verdict::InvalidBlock);
             return;
         }

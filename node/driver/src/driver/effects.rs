@@ -1,10 +1,14 @@
 //! The effects of the engine, applied in order.
 
+use std::cmp::Reverse;
+
 use pyralog_consensus::{Effect, Engine, Input, Message, Statement};
 use pyralog_disk::Disk;
+use pyralog_forks::LastFinal;
+use pyralog_guard::SigningRoot;
 use pyralog_primitives::BlockId;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::vote::Evidence;
+use pyralog_primitives::vote::{Evidence, Vote, VoteKind};
 use pyralog_wal::WalError;
 
 use super::{Driver, Stage, TimerKind};
@@ -38,7 +42,10 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.broadcast(message);
             }
             Effect::SetTimer { timer, after } => self.set_timer(TimerKind::Engine(timer), after),
-            Effect::Build { .. } => self.build(),
+            Effect::Build { .. } => {
+                self.add_own_vote()?;
+                self.build();
+            }
             Effect::Check {
                 height,
                 block,
@@ -92,6 +99,67 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.commands.push(Command::Build { evidence, is_empty });
     }
 
+    /// Completes the certificate of the parent with the precommit of this validator, which came after the quorum or is
+    /// signed now. Otherwise a validator that is always slower than the quorum would be jailed.
+    fn add_own_vote(&mut self) -> Result<(), Halt> {
+        let (Some(signer), LastFinal::Block { certificate, .. }) =
+            (&mut self.signer, &self.current.parent)
+        else {
+            return Ok(());
+        };
+        let (kind, height, round, value) = (
+            VoteKind::Precommit,
+            certificate.height(),
+            certificate.round(),
+            Some(certificate.block_id()),
+        );
+        let (validator, statement) = (
+            signer.address(),
+            Statement::Vote {
+                kind,
+                height,
+                round,
+                value,
+            },
+        );
+        if !self.has_attended_parent
+            || self.is_abstaining
+            || !self.current.absent_voters.contains(&validator)
+        {
+            return Ok(());
+        }
+        let own = (
+            statement.position(),
+            Some(SigningRoot::of_message(
+                &statement.sign_bytes(self.settings.genesis),
+            )),
+        );
+        if signer.has_signed_after(height)
+            || signer
+                .signed_positions(height)
+                .last()
+                .is_some_and(|last| last.0 >= own.0 && *last != own)
+        {
+            return Ok(());
+        }
+        self.logs.sync().map_err(Halt::Log)?;
+        let signature = match signer.sign(&statement) {
+            Err(SignError::Refused(_)) => return Ok(()),
+            result => result.map_err(Halt::Signer)?,
+        };
+        // No log has the intent.
+        signer.sync().map_err(Halt::Signer)?;
+        self.commands.push(Command::AddOwnVote(Vote {
+            kind,
+            height,
+            round,
+            value,
+            validator,
+            signature,
+        }));
+        Ok(())
+    }
+
     pub(super) fn sync_log(&mut self) -> Result<(), Halt> {
         self.logs.sync().map_err(Halt::Log)
     }
@@ -103,7 +171,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             return Ok(());
         };
         self.logs.sync().map_err(Halt::Log)?;
-        let input = match signer.sign(&statement) {
+        let is_first = signer.signed_positions(statement.height()).is_empty();
+        let result = signer.sign(&statement);
+        // A power failure can take later records from the guard, and then the log can be lost too. With this one, the
+        // validator knows that it must abstain at this height.
+        if is_first && self.settings.has_peers && result.is_ok() {
+            signer.sync().map_err(Halt::Signer)?;
+        }
+        let input = match result {
             Ok(signature) => Input::Signed {
                 statement,
                 signature,
@@ -156,16 +231,16 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
 
     pub(super) fn store_evidence(&mut self, evidence: &Evidence) {
         let offence = evidence.offence();
-        if self.evidence.len() >= EVIDENCE_COUNT_MAX {
-            // The oldest offence is evicted: it may be too old for any block.
-            let oldest = self.evidence.keys().min_by_key(|offence| offence.height);
-            let oldest = oldest
-                .copied()
-                .filter(|oldest| oldest.height <= offence.height);
-            oldest.map(|oldest| self.evidence.remove(&oldest));
-        }
-        if self.evidence.len() < EVIDENCE_COUNT_MAX {
-            self.evidence.insert(offence, *evidence);
+        self.evidence.insert(offence, *evidence);
+        if self.evidence.len() > EVIDENCE_COUNT_MAX {
+            // Evicts the oldest offence of the most frequent offender, so that its flood shields nobody.
+            let offences = || self.evidence.keys().copied();
+            let count = |validator| offences().filter(|one| one.validator == validator).count();
+            if let Some(evicted) =
+                offences().max_by_key(|one| (count(one.validator), Reverse(one.height)))
+            {
+                self.evidence.remove(&evicted);
+            }
         }
         self.warn(Warning::Offence(offence));
     }

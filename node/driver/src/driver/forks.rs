@@ -20,7 +20,7 @@ use pyralog_wal::WalError;
 
 use super::sync::SERVED_BYTES_MIN;
 use super::{Driver, Stage, TimerKind};
-use crate::error::{Halt, Violation};
+use crate::error::{Halt, Violation, Warning};
 use crate::events::{Command, Recipients};
 use crate::logs::Entry;
 use crate::signer::Signer;
@@ -42,6 +42,8 @@ pub(super) struct Forks {
     /// Last block that this node has sealed; its transactions come from the mempool.
     own_block: Option<BlockId>,
     published_head: Option<BlockId>,
+    /// Last height for which the operator was asked for a checkpoint.
+    warned_height: Option<Height>,
     /// Height of the synced block that waits for its confirmations, and the time at which it is dropped.
     unconfirmed: Option<(Height, Tick)>,
     /// The last final blocks, which readers may not find in the store yet.
@@ -60,7 +62,13 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let Some(forks) = &mut self.forks else {
             return Ok(());
         };
-        forks.engine.set_last_height(self.current.consensus_until);
+        forks.engine.set_last_height(self.current.era_end);
+        let height = self.current.height;
+        if forks.warned_height != Some(height) && forks.engine.needs_checkpoint(self.now) {
+            forks.warned_height = Some(height);
+            self.commands
+                .push(Command::Warn(Warning::UnwitnessedFallback { height }));
+        }
         match forks
             .engine
             .next_final(self.now)
@@ -80,10 +88,11 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             consensus: context.consensus,
             era: context.era,
             validators: Arc::clone(&context.validators),
-            last_height: context.consensus_until,
+            last_height: context.era_end,
             drift_max: self.settings.drift_max,
             validator: self.signer.as_ref().map(Signer::address),
             is_miner: self.settings.is_miner,
+            fallback_checkpoint: self.settings.fallback_checkpoint,
         };
         let mut engine = ForkEngine::new(settings, Ed25519, context.parent.clone(), self.now);
         for record in self.logs.fork_records() {
@@ -100,6 +109,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             is_mining: false,
             own_block: None,
             published_head: None,
+            warned_height: None,
             unconfirmed: None,
             recent: VecDeque::new(),
         }));
@@ -235,10 +245,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if block.header.seal.is_work() {
             self.commands
                 .extend(is_mining.then_some(Command::Mine(Some(block))));
-        } else if let Some(signature) = self
-            .signer
-            .as_mut()
-            .and_then(|signer| signer.sign_slot(&block.header))
+        } else if let Some(signer) = &mut self.signer
+            && let Some(signature) = signer.sign_slot(&block.header).map_err(Halt::Signer)?
         {
             let mut block = Arc::unwrap_or_clone(block);
             block.header.seal = Seal::Slot(signature);

@@ -8,8 +8,8 @@ use pyralog_consensus::{Engine, Input, Record, Start, verify_certificate};
 use pyralog_disk::Disk;
 use pyralog_forks::LastFinal;
 use pyralog_genesis::ConsensusKind;
-use pyralog_primitives::Height;
 use pyralog_primitives::certificate::Certificate;
+use pyralog_primitives::{Height, Round};
 
 use super::{Driver, HeightContext, NON_DURABLE_COUNT_MAX, Stage, TimerKind};
 use crate::discarded_rounds::DiscardedRounds;
@@ -58,6 +58,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         };
         let records = self.discard_rounds(records)?;
+        self.attended_height = Some(height).filter(|_| !self.is_abstaining);
         let next = &self.current;
         self.inputs.push_back(Input::Start(Start {
             height,
@@ -115,6 +116,14 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let logged = last_logged(&records);
         self.discarded_rounds = logged.map(|(_, last)| DiscardedRounds { height, last });
         Ok(records.split_off(logged.map_or(0, |(index, _)| index)))
+    }
+
+    /// Returns the first round that counts at this height. Headers name it, so that the certificate of a discarded
+    /// round is no evidence against its signers.
+    pub(super) fn first_round(&self) -> Round {
+        self.discarded_rounds
+            .and_then(|rounds| rounds.last.next())
+            .unwrap_or(Round::FIRST)
     }
 
     /// Fails if the operator discards rounds of this height, and its consensus has none.
@@ -186,7 +195,10 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         }
         let signer = self.signer.as_ref();
-        if signer.is_some_and(|signer| signer.has_signed_after(height)) {
+        // After the decision, the validator may have signed a precommit that is only in the guard.
+        let has_late_vote =
+            || self.logs.certificate(height).is_some() && !self.is_log_complete(&records);
+        if signer.is_some_and(|signer| signer.has_signed_after(height)) || has_late_vote() {
             self.is_abstaining = true;
         } else if !self.is_log_complete(&records) {
             self.is_abstaining = true;
@@ -250,6 +262,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Handles a finalized block: ends its height and starts the next one.
     pub(super) fn on_finalized(&mut self, next: HeightContext) -> Result<(), Halt> {
         let done = self.current.height;
+        self.has_attended_parent = self.attended_height == Some(done);
         for offence in &next.punished_offences {
             self.evidence.remove(offence);
         }

@@ -127,7 +127,7 @@ fn message_encoding_is_fixed() {
     let hash = hasher.finalize().to_hex();
     assert_eq!(
         hash.as_str(),
-        "8cdf64f99893c9cb4addec29f1e69a801880780cf725aa5ef203016a11088704"
+        "ba922844bd52d4dffdb257665699e26a13df73e2d53e2a4a25d23e66501dc0a0"
     );
 }
 

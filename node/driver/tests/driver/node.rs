@@ -118,6 +118,7 @@ impl<E: Engine> Node<E> {
             is_miner: false,
             discarded_rounds: self.discarded_rounds,
             has_peers: self.has_peers,
+            fallback_checkpoint: None,
         };
         let [even, odd, guard] = self.disks.clone();
         let logs =
@@ -276,6 +277,7 @@ impl<E: Engine> Node<E> {
             Command::Build { evidence, is_empty } => {
                 return self.build(evidence, is_empty, now).map(Some);
             }
+            Command::AddOwnVote(vote) => self.executor.add_vote(vote),
             Command::Check(body) => {
                 let checked = self.executor.validate(&body);
                 let is_valid =

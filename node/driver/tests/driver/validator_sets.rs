@@ -38,6 +38,7 @@ fn consortium() -> Rc<Genesis> {
         accounts: (0..4).map(account).collect(),
         validators: fixed.validators().to_vec(),
         bootstrap: Vec::new(),
+        application: None,
     };
     Rc::new(Genesis::new(parts).unwrap())
 }

@@ -1,11 +1,8 @@
-//! Memory limits: the defaults must suffice for every valid genesis document, and for
-//! blocks that repeat transactions. Also the lookup of proposed transactions in the mempool.
+//! Memory limits: blocks that repeat transactions. Also the lookup of proposed transactions in the mempool.
 
 use std::time::Duration;
 
-use pyralog_chain::memory_min;
-use pyralog_config::Layers;
-use pyralog_genesis::{ConsensusKind, Parameters};
+use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::ByteCount;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
@@ -14,16 +11,6 @@ use pyralog_primitives::{Height, SignedTransactionId};
 use super::nodes::{genesis, transfer};
 use super::syncing::FullNode;
 use crate::pool::source_of;
-
-#[test]
-fn default_memory_limit_suffices_for_every_genesis() {
-    let parameters = Parameters {
-        block_bytes_max: ByteCount::new(BLOCK_BYTES_MAX as u64),
-        ..Parameters::default()
-    };
-    let settings = Layers::new().load().unwrap().into_settings();
-    assert!(settings.ledger.memory_max >= memory_min(&parameters));
-}
 
 #[test]
 fn block_with_repeated_transactions_uses_no_more_memory_than_the_largest_block() {

@@ -136,6 +136,7 @@ impl TestNetwork {
                 has_peers: true,
                 is_miner: false,
                 discarded_rounds: None,
+                fallback_checkpoint: None,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), Some(proposer)),
@@ -332,6 +333,7 @@ pub(super) fn genesis(kind: ConsensusKind, nodes: u32, senders: u32) -> Genesis 
         accounts: (0..senders).map(account).collect(),
         validators: (0..nodes).map(validator).collect(),
         bootstrap: Vec::new(),
+        application: None,
     })
     .unwrap()
 }

@@ -195,6 +195,7 @@ impl FullNode {
                 has_peers: true,
                 is_miner: false,
                 discarded_rounds: None,
+                fallback_checkpoint: None,
             },
             replica,
             engine: AnyEngine::of(genesis.consensus(), None),

@@ -53,10 +53,13 @@ def vote_sign_bytes(genesis: str, kind: t.VoteKind, height: int, round: int, val
 def verify_body(block: t.Block) -> None:
     """Verifies that the header of a block commits to its body."""
     header, certificate = block["header"], block["parent_certificate"]
+    quorum = block["attestations"]
+    attestations = domain_hash("quorum link", codecs.QuorumLink.encode(quorum)).hex() if quorum else ZERO_HASH
     matches = (
         header["tx_root"] == merkle_root(bytes.fromhex(signed_transaction_id(one)) for one in block["transactions"])
         and header["evidence_root"] == merkle_root(map(codecs.Evidence.encode, block["evidence"]))
         and header["parent_certificate"] == (certificate_hash(certificate) if certificate else ZERO_HASH)
+        and header["attestations"] == attestations
     )
     ensure(matches, "body_mismatch", f"the body of block {header['height']} does not match its header")
 
@@ -81,7 +84,7 @@ def verify_certificate(
             "this library does not verify proof of work or proof of stake; use `pyralog light`",
         )
     ensure(
-        signed == (height, value), "certificate_mismatch", f"the certificate of height {height} is for another block"
+        signed == (height, value) and header["seal"] == "empty", "certificate_mismatch", f"the certificate of height {height} is for another block"
     )
     is_named = validators_root(validators) == header["validators_root"]
     ensure(is_named, "validators_mismatch", f"the validators are not those of height {height}")

@@ -26,6 +26,8 @@ _SIGNATURE_BYTES = 64
 _NONCE_ATTEMPTS_MAX = 16
 """Simulations during which a pending transaction of the sender may become final."""
 _BASE_FEE_MARGIN = 2
+# Most that a node can make a client tip: 0.01 tokens.
+_DEFAULT_TIP_MAX = 10_000_000
 """Factor by which the base fee may rise before the transaction is in a block."""
 _COMPUTE_GUESS = 500_000
 """First compute limit of a simulation. Too low: most transactions need several simulations."""
@@ -35,7 +37,8 @@ _LIMIT_TOO_HIGH = {"cannot_pay", "fee_too_low", "no_compute_left", "balance_too_
 
 @dataclass(frozen=True, kw_only=True)
 class TransactionOptions:
-    tip: int = 0
+    tip: int | None = None
+    """Default: 0; if blocks are full, what the node suggests."""
     nonce: int | None = None
     """Default: the next nonce, including pending transactions."""
     fee_max: int | None = None
@@ -230,14 +233,15 @@ def _build_body(
         "nonce": nonce,
         "valid_until": status["height"] + options.valid_for,
         "fee_max": options.fee_max or 0,
-        "tip": options.tip,
+        "tip": 0,
         "compute_max": compute,
         "actions": actions,
         "work": None,
     }
+    units = len(codecs.TransactionBody.encode(body)) + _SIGNATURE_BYTES + compute
+    body["tip"] = min(status["suggested_tip"] * units, _DEFAULT_TIP_MAX) if options.tip is None else options.tip
     if options.fee_max is None:
-        size = len(codecs.TransactionBody.encode(body)) + _SIGNATURE_BYTES
-        body["fee_max"] = _BASE_FEE_MARGIN * status["base_fee"] * (size + compute) + options.tip
+        body["fee_max"] = _BASE_FEE_MARGIN * status["base_fee"] * units + body["tip"]
     return body
 
 

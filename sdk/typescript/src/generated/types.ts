@@ -212,16 +212,22 @@ export const ParameterValue: c.Codec<ParameterValue> = c.decimal(128);
 export type Release = string;
 export const Release: c.Codec<Release> = c.release;
 
-/** Minimum release of the node, from a height on. */
+export type RulesVersion = bigint;
+export const RulesVersion: c.Codec<RulesVersion> = c.decimal(32);
+
+/** Minimum release of the node and version of the rules, from a height on. */
 export type Upgrade = {
     /** The release. */
     release: Release,
     /** First height that older releases do not execute. */
     height: Height,
+    /** Version of the rules: the one in force, or the next. */
+    rules_version: RulesVersion,
 };
 export const Upgrade: c.Codec<Upgrade> = c.struct({
     "release": Release,
     "height": Height,
+    "rules_version": RulesVersion,
 });
 
 export type VotingPower = bigint;
@@ -289,7 +295,7 @@ export type ProposalContent = "text" | {
         value: ParameterValue,
     },
 } | {
-    /** Pays tokens from the treasury. */
+    /** Pays tokens from the treasury. A consortium without fees issues them, as a quota for state. */
     treasury_spend: {
         /** The recipient. */
         to: Address,
@@ -339,7 +345,7 @@ export type ProposalContent = "text" | {
         /** Parameters that differ from their defaults. */
         parameters: ConsensusParameter[],
     },
-};
+} | "cancel_consensus_change";
 export const ProposalContent: c.Codec<ProposalContent> = c.variants({
     "text": null,
     "set_parameter": c.struct({
@@ -372,6 +378,7 @@ export const ProposalContent: c.Codec<ProposalContent> = c.variants({
         "kind": Name,
         "parameters": c.list(ConsensusParameter, 16),
     }),
+    "cancel_consensus_change": null,
 });
 
 export type ProposalId = bigint;
@@ -530,6 +537,30 @@ export const Attestation: c.Codec<Attestation> = c.struct({
     "signature": Signature,
 });
 
+export type TimestampMs = bigint;
+export const TimestampMs: c.Codec<TimestampMs> = c.decimal(64);
+
+/** Signature of a proposer for the block of a slot. */
+export type SignedSlot = {
+    /** Start of the slot. */
+    time: TimestampMs,
+    /** Height of the block. */
+    height: Height,
+    /** Hash of the header with an empty seal. */
+    header: Hash,
+    /** Address of the proposer. */
+    validator: Address,
+    /** The proposer's signature. */
+    signature: Signature,
+};
+export const SignedSlot: c.Codec<SignedSlot> = c.struct({
+    "time": TimestampMs,
+    "height": Height,
+    "header": Hash,
+    "validator": Address,
+    "signature": Signature,
+});
+
 /** Self-contained proof that a validator equivocated; anyone can verify it at any time. New variants are appended at the end. */
 export type Evidence = {
     /** Two different votes of one kind in one round. */
@@ -555,6 +586,14 @@ export type Evidence = {
         /** The other attestation. */
         second: Attestation,
     },
+} | {
+    /** Two different blocks for one slot. */
+    double_slot: {
+        /** The signature with the smaller encoding. */
+        first: SignedSlot,
+        /** The other signature. */
+        second: SignedSlot,
+    },
 };
 export const Evidence: c.Codec<Evidence> = c.variants({
     "double_vote": c.struct({
@@ -568,6 +607,10 @@ export const Evidence: c.Codec<Evidence> = c.variants({
     "conflicting_attestations": c.struct({
         "first": Attestation,
         "second": Attestation,
+    }),
+    "double_slot": c.struct({
+        "first": SignedSlot,
+        "second": SignedSlot,
     }),
 });
 
@@ -939,6 +982,10 @@ export const StorageAction: c.Codec<StorageAction> = c.variants({
     }),
 });
 
+/** Bitmap of validators: validator `i` is bit `i % 8` (least significant first) of byte `i / 8`. */
+export type Signers = Uint8Array;
+export const Signers: c.Codec<Signers> = c.byteString(32);
+
 /** Format version: the first byte of a format that may change. Decoders reject unknown versions. */
 export type Version = "v1";
 export const Version: c.Codec<Version> = c.variants({
@@ -947,9 +994,6 @@ export const Version: c.Codec<Version> = c.variants({
 
 export type GenesisHash = string;
 export const GenesisHash: c.Codec<GenesisHash> = c.fixedHex(32);
-
-export type TimestampMs = bigint;
-export const TimestampMs: c.Codec<TimestampMs> = c.decimal(64);
 
 export type MerkleRoot = string;
 export const MerkleRoot: c.Codec<MerkleRoot> = c.fixedHex(32);
@@ -1016,7 +1060,7 @@ export const Seal: c.Codec<Seal> = c.variants({
 
 /** Block header. Its hash is the block id. */
 export type Header = {
-    /** Version of the protocol rules. */
+    /** Version of the format. */
     version: Version,
     /** Genesis hash of the network. */
     genesis: GenesisHash,
@@ -1044,6 +1088,12 @@ export type Header = {
     next_validators_root: MerkleRoot,
     /** Hash of the parameters in force. */
     parameters: ParametersHash,
+    /** Number of changes of validators, consensus and rules before this block. */
+    era: Era,
+    /** First round that counts at this height: 0, unless the operators have discarded rounds. */
+    first_round: Round,
+    /** Hash of the attestations; zero if the block has none. */
+    attestations: Hash,
     /** Additional proof that the block is acceptable, besides votes. */
     seal: Seal,
 };
@@ -1062,22 +1112,129 @@ export const Header: c.Codec<Header> = c.struct({
     "validators_root": MerkleRoot,
     "next_validators_root": MerkleRoot,
     "parameters": ParametersHash,
+    "era": Era,
+    "first_round": Round,
+    "attestations": Hash,
     "seal": Seal,
 });
 
-/** Proof that a validator precommitted a header that cannot be part of the chain. */
+/** Attestations of a quorum to one link (supermajority link). */
+export type QuorumLink = {
+    /** The link. */
+    link: Link,
+    /** Bitmap of the signers. */
+    signers: Signers,
+    /** Signatures in index order. */
+    signatures: Signature[],
+};
+export const QuorumLink: c.Codec<QuorumLink> = c.struct({
+    "link": Link,
+    "signers": Signers,
+    "signatures": c.list(Signature, 256),
+});
+
+/** Proof that a block is final. New variants are appended at the end. */
+export type Certificate = {
+    /** Signature of the only validator of a development network. */
+    solo: {
+        /** Height of the block. */
+        height: Height,
+        /** Id of the block. */
+        value: BlockId,
+        /** Signature of the validator. */
+        signature: Signature,
+    },
+} | {
+    /** Precommits of a quorum (quorum certificate). */
+    quorum: {
+        /** Height of the block. */
+        height: Height,
+        /** Round in which the quorum precommitted. */
+        round: Round,
+        /** Id of the block. */
+        value: BlockId,
+        /** Bitmap of the signers. */
+        signers: Signers,
+        /** Signatures in index order. */
+        signatures: Signature[],
+    },
+} | {
+    /** Attestations of a quorum that finalize the block or one of its descendants. */
+    attested: {
+        /** Height of the block. */
+        height: Height,
+        /** Id of the block. */
+        value: BlockId,
+        /** Headers up to the source of the link; none if the block itself is the source. */
+        descendants: Header[],
+        /** The link that finalizes its source. */
+        quorum: QuorumLink,
+    },
+} | {
+    /** Mined blocks on top of the block. */
+    work: {
+        /** Height of the block. */
+        height: Height,
+        /** Id of the block. */
+        value: BlockId,
+        /** Headers up to the last confirmation. */
+        descendants: Header[],
+    },
+};
+export const Certificate: c.Codec<Certificate> = c.variants({
+    "solo": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "signature": Signature,
+    }),
+    "quorum": c.struct({
+        "height": Height,
+        "round": Round,
+        "value": BlockId,
+        "signers": Signers,
+        "signatures": c.list(Signature, 256),
+    }),
+    "attested": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.list(Header, 64),
+        "quorum": QuorumLink,
+    }),
+    "work": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.list(Header, 64),
+    }),
+});
+
+/** Member of a validator set. */
+export type Validator = {
+    /** Public key that signs the validator's votes. */
+    key: PublicKey,
+    /** Voting power. */
+    power: VotingPower,
+};
+export const Validator: c.Codec<Validator> = c.struct({
+    "key": PublicKey,
+    "power": VotingPower,
+});
+
+/** Proof that validators certified a header that cannot be part of the chain. */
 export type LightClientAttack = {
-    /** Precommit of the accused for the forged header. */
-    vote: Vote,
+    /** Certificate of the forged header. */
+    certificate: Certificate,
+    /** The set that the forged header names. It is a list, so that decoding checks no keys. */
+    validators: Validator[],
     /** The forged header. */
     forged: Header,
     /** Header of the chain that contradicts it. */
     canonical: Header,
-    /** Height at which the accused was a validator; at most that of the canonical header. */
+    /** Height at which the signers had more than a third of the power. */
     bonded_height: Height,
 };
 export const LightClientAttack: c.Codec<LightClientAttack> = c.struct({
-    "vote": Vote,
+    "certificate": Certificate,
+    "validators": c.list(Validator, 256),
     "forged": Header,
     "canonical": Header,
     "bonded_height": Height,
@@ -1206,9 +1363,9 @@ export type Action = {
         proof: ProofWithInputs,
     },
 } | {
-    /** Reports that a validator signed a forged header for a light client. */
+    /** Reports that validators certified a forged header for a light client. */
     report_light_client_attack: {
-        /** The signature, and the two headers. */
+        /** The certificate, and the two headers. */
         evidence: LightClientAttack,
     },
 } | {
@@ -1376,99 +1533,6 @@ export const Transaction: c.Codec<Transaction> = c.bounded(c.struct({
     "signature": Signature,
 }), 262144);
 
-/** Bitmap of validators: validator `i` is bit `i % 8` (least significant first) of byte `i / 8`. */
-export type Signers = Uint8Array;
-export const Signers: c.Codec<Signers> = c.byteString(32);
-
-/** Attestations of a quorum to one link (supermajority link). */
-export type QuorumLink = {
-    /** The link. */
-    link: Link,
-    /** Bitmap of the signers. */
-    signers: Signers,
-    /** Signatures in index order. */
-    signatures: Signature[],
-};
-export const QuorumLink: c.Codec<QuorumLink> = c.struct({
-    "link": Link,
-    "signers": Signers,
-    "signatures": c.list(Signature, 256),
-});
-
-/** Proof that a block is final. New variants are appended at the end. */
-export type Certificate = {
-    /** Signature of the only validator of a development network. */
-    solo: {
-        /** Height of the block. */
-        height: Height,
-        /** Id of the block. */
-        value: BlockId,
-        /** Signature of the validator. */
-        signature: Signature,
-    },
-} | {
-    /** Precommits of a quorum (quorum certificate). */
-    quorum: {
-        /** Height of the block. */
-        height: Height,
-        /** Round in which the quorum precommitted. */
-        round: Round,
-        /** Id of the block. */
-        value: BlockId,
-        /** Bitmap of the signers. */
-        signers: Signers,
-        /** Signatures in index order. */
-        signatures: Signature[],
-    },
-} | {
-    /** Attestations of a quorum that finalize the block or one of its descendants. */
-    attested: {
-        /** Height of the block. */
-        height: Height,
-        /** Id of the block. */
-        value: BlockId,
-        /** Headers up to the source of the link; none if the block itself is the source. */
-        descendants: Header[],
-        /** The link that finalizes its source. */
-        quorum: QuorumLink,
-    },
-} | {
-    /** Mined blocks on top of the block. */
-    work: {
-        /** Height of the block. */
-        height: Height,
-        /** Id of the block. */
-        value: BlockId,
-        /** Headers up to the last confirmation. */
-        descendants: Header[],
-    },
-};
-export const Certificate: c.Codec<Certificate> = c.variants({
-    "solo": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "signature": Signature,
-    }),
-    "quorum": c.struct({
-        "height": Height,
-        "round": Round,
-        "value": BlockId,
-        "signers": Signers,
-        "signatures": c.list(Signature, 256),
-    }),
-    "attested": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "descendants": c.list(Header, 64),
-        "quorum": QuorumLink,
-    }),
-    "work": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "descendants": c.list(Header, 64),
-    }),
-});
-
 /** Block with header and body. */
 export type Block = {
     /** The header. */
@@ -1479,12 +1543,15 @@ export type Block = {
     evidence: Evidence[],
     /** Finality certificate of the parent. The first block has none, and a block with a seal may have none. */
     parent_certificate: Certificate | null,
+    /** Attestations of the previous epoch, by which proof of stake counts downtime. */
+    attestations: QuorumLink | null,
 };
 export const Block: c.Codec<Block> = c.bounded(c.struct({
     "header": Header,
     "transactions": c.list(Transaction, 65536),
-    "evidence": c.list(Evidence, 64),
+    "evidence": c.list(Evidence, 16),
     "parent_certificate": c.option(Certificate),
+    "attestations": c.option(QuorumLink),
 }), 16777216);
 
 export type BlockCount = bigint;
@@ -1769,18 +1836,6 @@ export const Claim: c.Codec<Claim> = c.variants({
         "place": InclusionProof,
         "journal": StateProof,
     }),
-});
-
-/** Member of a validator set. */
-export type Validator = {
-    /** Public key that signs the validator's votes. */
-    key: PublicKey,
-    /** Voting power. */
-    power: VotingPower,
-};
-export const Validator: c.Codec<Validator> = c.struct({
-    "key": PublicKey,
-    "power": VotingPower,
 });
 
 /** Validator set of a height. */
@@ -2120,6 +2175,14 @@ export type Parameters = {
     evidence_age_blocks_max: BlockCount,
     /** Unbonding period of withdrawn stake. */
     unbonding_blocks: BlockCount,
+    /** Time for which light clients trust a validator set. */
+    trusting_period: DurationMs,
+    /** Deposit for each key of the state. */
+    state_deposit: Amount,
+    /** Deposit for each byte of the state. */
+    state_byte_deposit: Amount,
+    /** Version of the execution rules. */
+    rules_version: RulesVersion,
 };
 export const Parameters: c.Codec<Parameters> = c.struct({
     "block_bytes_max": ByteCount,
@@ -2131,6 +2194,10 @@ export const Parameters: c.Codec<Parameters> = c.struct({
     "time_drift_max": DurationMs,
     "evidence_age_blocks_max": BlockCount,
     "unbonding_blocks": BlockCount,
+    "trusting_period": DurationMs,
+    "state_deposit": Amount,
+    "state_byte_deposit": Amount,
+    "rules_version": RulesVersion,
 });
 
 /** Limits of this node. Error responses name the limit that a request exceeds. */
@@ -2262,6 +2329,8 @@ export type NodeStatus = {
     pending: number,
     /** Base fee per byte and per compute unit in the next block. */
     base_fee: Amount,
+    /** Tip per byte and per compute unit that a client should offer; 0 unless blocks are full. */
+    suggested_tip: Amount,
     /** Validator address of this node, if it is a validator. */
     validator: Address | null,
 };
@@ -2281,6 +2350,7 @@ export const NodeStatus: c.Codec<NodeStatus> = c.struct({
     "peers": c.integer(32),
     "pending": c.integer(32),
     "base_fee": Amount,
+    "suggested_tip": Amount,
     "validator": c.option(Address),
 });
 
@@ -2690,6 +2760,12 @@ export type StateKey = "chain" | {
         /** Table, index and columns. */
         key: Uint8Array,
     },
+} | "evidence_window" | {
+    /** Number of a validator's offences that blocks have recorded without a deposit: an `OffenceCount`. */
+    offence_count: {
+        /** Address of the validator. */
+        validator: Address,
+    },
 };
 export const StateKey: c.Codec<StateKey> = c.variants({
     "chain": null,
@@ -2806,6 +2882,10 @@ export const StateKey: c.Codec<StateKey> = c.variants({
     "row": c.struct({
         "database": Name,
         "key": c.byteString(256),
+    }),
+    "evidence_window": null,
+    "offence_count": c.struct({
+        "validator": Address,
     }),
 });
 

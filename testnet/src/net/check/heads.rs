@@ -146,6 +146,7 @@ pub(super) mod tests {
             "peers": 3,
             "pending": 0,
             "base_fee": "100",
+            "suggested_tip": "0",
             "validator": null,
         });
         serde_json::from_value(view).unwrap()

@@ -30,6 +30,10 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 .executor
                 .build_unsealed(draft, proposer, evidence, &mut running.pool.all());
         let built = built.map_err(|error| unexpected(who, &error))?;
+        if let Some(block) = &built {
+            self.inclusion
+                .on_built(&block.header, running.pool.nonces());
+        }
         self.schedule_after(who, LEDGER_SPAN, Event::BuiltUnsealed(built));
         Ok(())
     }
@@ -47,6 +51,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         let checked = running.executor.validate_branch(ancestors, body).flatten();
         checked.map_err(|error| unexpected(who, &error))?;
         let block = body.block.id();
+        self.safety_checker
+            .record_validated(self.nodes[who].peer().get().address(), &body.block.header);
         self.schedule_after(
             who,
             LEDGER_SPAN,

@@ -12,25 +12,53 @@ const YEAR: u128 = 365 * 86_400_000;
 
 impl Model {
     pub(super) fn elect_if_due(&mut self, is_epoch_end: bool) {
-        let has_lost_member = self.sets[1].keys().any(|one| !self.is_candidate(*one));
-        let is_due_early = self.has_list_changed
-            && (has_lost_member || self.candidates.len() == 1024 || !self.has_staking);
-        if !is_epoch_end && !is_due_early {
+        if is_epoch_end || (!self.has_staking && self.has_list_changed) {
+            return self.elect();
+        }
+        if !self.has_staking {
             return;
         }
-        if !is_epoch_end {
-            self.reached.insert("election within an epoch");
+        if self.candidates.len() == 1024 {
+            self.rank();
         }
+        let (punished, kept): (Powers, Powers) = self.sets[1]
+            .clone()
+            .into_iter()
+            .partition(|(one, _)| self.is_punished(*one));
+        let is_urgent = punished.values().sum::<u128>() >= self.sets[1].values().sum::<u128>() / 10;
+        let is_due = self.height == self.next_removal
+            || (self.has_list_changed && (is_urgent || self.height > self.next_removal));
+        if !punished.is_empty() && is_due {
+            self.reached.insert("election within an epoch");
+            self.next_removal = self.height + 100;
+            if kept.is_empty() {
+                self.elect();
+            } else {
+                self.set_next(kept);
+            }
+        }
+    }
+
+    fn rank(&mut self) -> Vec<Address> {
         let mut ranking = self.candidates.clone();
         ranking.sort_by_key(|address| Reverse(self.validators[address].stake));
         for address in ranking.iter().skip(512) {
             self.set_status(*address, ValidatorStatus::Inactive);
         }
+        ranking
+    }
+
+    fn elect(&mut self) {
+        let mut ranking = self.rank();
         let count_max = self.parameters.get("validator_count_max").unwrap_or(&256);
         ranking.truncate(usize::try_from(*count_max).unwrap());
         let power = |address: &Address| (*address, self.validators[address].stake / TOKEN);
         let mut elected: Powers = ranking.iter().map(power).collect();
         elected.retain(|_, power| *power > 0);
+        self.set_next(elected);
+    }
+
+    fn set_next(&mut self, elected: Powers) {
         if elected.is_empty() {
             self.reached.insert("nobody elected");
         } else {

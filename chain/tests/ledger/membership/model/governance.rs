@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use pyralog_chain::ActionError;
 use pyralog_chain::membership::{ProposalState, ProposalStatus, TallyResult, ValidatorStatus};
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::governance::{GovernanceAction, ProposalContent, Title, VoteOption};
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::{Address, Amount, Height, TimestampMs};
@@ -43,7 +44,20 @@ impl Model {
                     let due = &mut self.proposals[index].due;
                     *due = Some(self.time).min(*due);
                 }
-                self.proposals[index].votes.insert(sender, *option);
+                for validator in self
+                    .delegations_of(sender)
+                    .map(|one| one.validator)
+                    .collect::<Vec<_>>()
+                {
+                    self.unpaid_tallies += usize::from(self.tallies.insert((index, validator)));
+                }
+                if self.proposals[index]
+                    .votes
+                    .insert(sender, *option)
+                    .is_none()
+                {
+                    self.pay_deposit(sender, 1)?;
+                }
                 Ok(())
             }
         }
@@ -96,7 +110,7 @@ impl Model {
             votes: BTreeMap::new(),
             due: Some(voting_end),
         });
-        Ok(())
+        self.pay_deposit(sender, self.proposals.last().unwrap().state.encode().len())
     }
 
     /// Checks and applies the content of a proposal. After an error, the model must be discarded.
@@ -106,6 +120,17 @@ impl Model {
             ProposalContent::SetParameter { name, value } => {
                 self.set_parameter(name.as_str(), value.get())?;
                 "parameter set"
+            }
+            ProposalContent::TreasurySpend { to, amount }
+                if self.next_parameters.get("free_transactions_per_block") > Some(&0) =>
+            {
+                ensure(
+                    amount.get() <= (TOKEN << 60) - self.issued,
+                    ActionError::TreasuryTooLow,
+                )?;
+                self.issued += amount.get();
+                self.credit(*to, amount.get());
+                "quota granted"
             }
             ProposalContent::TreasurySpend { to, amount } => {
                 ensure(self.has_staking, ActionError::UnsupportedAction)?;
@@ -120,7 +145,9 @@ impl Model {
                 self.scheduled_upgrade = Some(*upgrade);
                 "upgrade scheduled"
             }
-            ProposalContent::ChangeConsensus { .. } => unreachable!("the model has one consensus"),
+            ProposalContent::ChangeConsensus { .. } | ProposalContent::CancelConsensusChange => {
+                unreachable!("the model has one consensus")
+            }
             ProposalContent::RegisterStatement { .. } => unreachable!("the model has no proofs"),
             ProposalContent::CancelUpgrade => {
                 let cancelled = self.scheduled_upgrade.take();
@@ -165,7 +192,10 @@ impl Model {
         if self.has_staking {
             is_consistent &= next["voting_period"] + next["timelock"] < next["unbonding_time"];
             is_consistent &= next["inflation_min"] <= next["inflation_max"];
+            is_consistent &= next["block_compute_max"] >= 40_000_000;
         }
+        is_consistent &= next.get("free_transactions_per_block") <= Some(&0)
+            || next["state_deposit"].min(next["state_byte_deposit"]) > 0;
         ensure(is_consistent, ActionError::ParameterInconsistent)
     }
 

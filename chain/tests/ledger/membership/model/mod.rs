@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use num_bigint::BigUint;
-use pyralog_chain::ActionError;
 use pyralog_chain::membership::{Offender, Sweep, Unbonding, ValidatorStatus};
+use pyralog_chain::{ActionError, EvidenceWindow};
 use pyralog_genesis::{Genesis, MembershipKind};
 use pyralog_primitives::action::{Action, Key, Name, Value};
 use pyralog_primitives::codec::Canonical;
@@ -131,6 +131,13 @@ pub(super) struct Model {
     pub(super) validators: BTreeMap<Address, Validator>,
     pub(super) candidates: Vec<Address>,
     has_list_changed: bool,
+    next_removal: u64,
+    unpaid_tallies: usize,
+    evidence_window: EvidenceWindow,
+    /// Number of each validator's offences that came in blocks.
+    free_offences: BTreeMap<Address, u8>,
+    /// Proposals and validators with a running tally, which has cost a deposit.
+    tallies: BTreeSet<(usize, Address)>,
     /// All delegations, oldest first.
     pub(super) delegations: Vec<Delegation>,
     /// Pending unbondings with their accounts, oldest first.
@@ -196,6 +203,12 @@ impl Model {
         self.time = block.time;
         self.parameters = self.next_parameters.clone();
         self.has_list_changed = false;
+        let period = if self.has_staking {
+            self.period("unbonding_time")
+        } else {
+            self.period("trusting_period") / 2 * 3
+        };
+        crate::model::sample(&mut self.evidence_window, self.height, self.time, period);
         if self.has_staking && self.height == 1 {
             self.epoch_start = self.time;
         }
@@ -208,7 +221,18 @@ impl Model {
         let operator = self.validators[&block.proposer].operator;
         let mut evidence = block.evidence.clone();
         evidence.sort_by_key(Canonical::encode);
-        evidence.retain(|evidence| self.report_evidence(operator, evidence).is_ok());
+        evidence.retain(|evidence| {
+            let count = self
+                .free_offences
+                .get(&evidence.accused())
+                .copied()
+                .unwrap_or(0);
+            let is_valid = count < 64 && self.report_evidence(operator, evidence).is_ok();
+            if is_valid {
+                self.free_offences.insert(evidence.accused(), count + 1);
+            }
+            is_valid
+        });
         let (results, tips) = self.execute_transactions(&block.transactions);
         let is_epoch_end =
             self.has_staking && self.height.is_multiple_of(self.period("epoch_blocks"));
@@ -292,7 +316,10 @@ impl Model {
                 Action::Delete { .. } => 6000,
                 _ => 400_000,
             };
-            if let Err(error) = self.execute_action(sender, action) {
+            if let Err(error) = self.execute_action(sender, action).and_then(|()| {
+                (0..std::mem::take(&mut self.unpaid_tallies))
+                    .try_for_each(|_| self.pay_deposit(sender, 64))
+            }) {
                 failure = Some((index, error));
                 break;
             }
@@ -314,7 +341,7 @@ impl Model {
                 self.debit(sender, amount.get(), ActionError::BalanceTooLow)?;
                 self.credit(*to, amount.get());
                 if is_new && amount.get() > 0 {
-                    self.pay_deposit(sender, "state_deposit")?;
+                    self.pay_deposit(sender, 24)?;
                 }
                 Ok(())
             }
@@ -325,27 +352,34 @@ impl Model {
             } => {
                 match self.owners.insert(namespace.clone(), sender) {
                     Some(owner) => ensure(owner == sender, ActionError::ForeignNamespace)?,
-                    None => self.pay_deposit(sender, "state_deposit")?,
+                    None => self.pay_deposit(sender, namespace.as_str().len() + 20)?,
                 }
                 let entry = (namespace.clone(), key.clone());
-                if self.entries.insert(entry, value.clone()).is_none() {
-                    self.pay_deposit(sender, "state_deposit")?;
+                let key_bytes = namespace.as_str().len() + key.len();
+                if let Some(old) = self.entries.insert(entry, value.clone()) {
+                    self.refund_deposit(sender, key_bytes + old.len());
                 }
-                Ok(())
+                self.pay_deposit(sender, key_bytes + value.len())
             }
             Action::Delete { namespace, key } => {
                 let owner = self.owners.get(namespace).unwrap_or(&sender);
                 ensure(*owner == sender, ActionError::ForeignNamespace)?;
                 let removed = self.entries.remove(&(namespace.clone(), key.clone()));
-                removed.ok_or(ActionError::UnknownKey)?;
-                self.deposits -= self.parameter("state_deposit");
-                self.credit(sender, self.parameter("state_deposit"));
+                self.refund_deposit(
+                    sender,
+                    namespace.as_str().len()
+                        + key.len()
+                        + removed.ok_or(ActionError::UnknownKey)?.len(),
+                );
                 self.reached.insert("state deposit returned");
                 Ok(())
             }
             Action::Staking(action) => self.execute_staking(sender, action),
             Action::Governance(action) => self.execute_governance(sender, action),
-            Action::ReportEvidence { evidence } => self.report_evidence(sender, evidence),
+            Action::ReportEvidence { evidence } => {
+                self.report_evidence(sender, evidence)?;
+                self.pay_deposit(sender, 8)
+            }
             _ => unreachable!("the model of fixed validators has the other actions"),
         }
     }
@@ -378,8 +412,17 @@ impl Model {
         Ok(())
     }
 
-    fn pay_deposit(&mut self, sender: Address, parameter: &str) -> Result<(), ActionError> {
-        let deposit = self.parameter(parameter);
+    fn price(&self, bytes: usize) -> u128 {
+        self.parameter("state_deposit") + bytes as u128 * self.parameter("state_byte_deposit")
+    }
+
+    fn refund_deposit(&mut self, sender: Address, bytes: usize) {
+        self.deposits -= self.price(bytes);
+        self.credit(sender, self.price(bytes));
+    }
+
+    fn pay_deposit(&mut self, sender: Address, bytes: usize) -> Result<(), ActionError> {
+        let deposit = self.price(bytes);
         self.debit(sender, deposit, ActionError::BalanceBelowDeposit)?;
         self.deposits += deposit;
         Ok(())
@@ -429,13 +472,19 @@ impl Model {
         self.validators[&address].status == ValidatorStatus::Candidate
     }
 
+    fn is_punished(&self, address: Address) -> bool {
+        matches!(
+            self.validators[&address].status,
+            ValidatorStatus::Jailed { .. } | ValidatorStatus::Tombstoned
+        )
+    }
+
     fn set_status(&mut self, address: Address, status: ValidatorStatus) {
-        let was_candidate = self.is_candidate(address);
+        self.has_list_changed |= self.validators[&address].status != status;
         self.validator_mut(address).status = status;
         self.candidates.retain(|candidate| *candidate != address);
         if self.is_candidate(address) {
             self.candidates.push(address);
         }
-        self.has_list_changed |= was_candidate != self.is_candidate(address);
     }
 }

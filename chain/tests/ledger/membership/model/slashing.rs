@@ -19,7 +19,10 @@ impl Model {
         let (accused, height) = (offence.validator, offence.height.get());
         let ages = 1..=self.period("evidence_age_blocks_max");
         let age = self.height.saturating_sub(height);
-        ensure(ages.contains(&age), ActionError::ExpiredEvidence)?;
+        ensure(
+            ages.contains(&age) || (age > 0 && offence.height >= self.evidence_window.start),
+            ActionError::ExpiredEvidence,
+        )?;
         let (_, set) = self.history.range(..=height).next_back().unwrap();
         let power = set.get(&accused).ok_or(ActionError::AccusedNotValidator)?;
         let share = power * WHOLE / set.values().sum::<u128>();
@@ -52,7 +55,10 @@ impl Model {
     }
 
     fn slash(&mut self, accused: Address, reporter: Address) {
-        let oldest = self.height.saturating_sub(self.period("unbonding_blocks"));
+        let oldest = self
+            .height
+            .saturating_sub(self.period("unbonding_blocks"))
+            .min(self.evidence_window.start.get());
         self.offenders
             .retain(|one| one.height.get() >= oldest && one.validator != accused);
         if self.offenders.len() == 256 {
@@ -102,9 +108,12 @@ impl Model {
         let window = self.height / self.period("downtime_window_blocks");
         let fraction = self.parameter("downtime_slash");
         let until = TimestampMs::new(self.time + self.period("jail_duration"));
-        self.validator_mut(proposer).missed = 0;
+        let (_, voters) = self.history.range(..self.height).next_back().unwrap();
+        if voters.contains_key(&proposer) && !missing.contains(&proposer) {
+            self.validator_mut(proposer).missed = 0;
+        }
         for address in missing.iter().copied() {
-            if address == proposer || !self.is_candidate(address) {
+            if self.is_punished(address) {
                 continue;
             }
             let (_, set) = self.history.range(..self.height).next_back().unwrap();

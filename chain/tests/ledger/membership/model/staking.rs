@@ -2,6 +2,7 @@
 
 use pyralog_chain::ActionError;
 use pyralog_chain::membership::{Unbonding, UnbondingTarget, ValidatorStatus};
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::staking::{Registration, StakingAction};
 use pyralog_primitives::{Address, Amount, BasisPoints, Height, TimestampMs};
 
@@ -84,11 +85,11 @@ impl Model {
         ensure(amount >= stake_min, ActionError::SelfStakeTooLow)?;
         ensure(commission >= rate_min, ActionError::CommissionTooLow)?;
         self.debit(sender, amount, ActionError::BalanceTooLow)?;
-        self.pay_deposit(sender, "state_deposit")?;
         ensure(self.candidates.len() < 1024, ActionError::TooManyCandidates)?;
         let address = self.register(registration.name.clone(), registration.key, sender);
         self.validator_mut(address).commission = commission;
-        self.bond(sender, address, amount).map(drop)
+        self.bond(sender, address, amount)?;
+        self.pay_deposit(sender, self.validators[&address].state().encode().len())
     }
 
     fn check_operator(&self, sender: Address, address: Address) -> Result<(), ActionError> {
@@ -192,6 +193,11 @@ impl Model {
         let validator = self.validator_mut(address);
         validator.shares += shares;
         validator.stake += amount;
+        for index in 0..self.proposals.len() {
+            if self.proposals[index].votes.contains_key(&delegator) {
+                self.unpaid_tallies += usize::from(self.tallies.insert((index, address)));
+            }
+        }
         Ok(shares)
     }
 
@@ -332,6 +338,7 @@ impl Model {
             let is_due = |(_, unbonding): &(Address, Unbonding)| {
                 self.height >= unbonding.completion_height.get()
                     && self.time >= unbonding.completion_time.get()
+                    && unbonding.bonded_until < self.evidence_window.start
             };
             if !self.unbondings.first().is_some_and(is_due) {
                 return;

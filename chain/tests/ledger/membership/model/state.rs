@@ -23,6 +23,12 @@ impl Model {
         self.encode_accounts(&mut state);
         self.encode_validators(&mut state);
         self.encode_stake(&mut state);
+        if !self.evidence_window.samples.is_empty() {
+            state.insert(StateKey::EvidenceWindow, self.evidence_window.encode());
+        }
+        for (&validator, &count) in &self.free_offences {
+            state.insert(StateKey::OffenceCount { validator }, vec![count]);
+        }
         self.encode_proposals(&mut state);
         state
     }
@@ -100,6 +106,8 @@ impl Model {
             inflation: self.inflation,
             epoch_start: TimestampMs::new(self.epoch_start),
             sweep: self.sweep,
+            next_removal: Height::new(self.next_removal),
+            resumed: None,
             queue_head: self.completed_count,
             queue_tail: self.completed_count + self.unbondings.len() as u64,
         };
@@ -131,7 +139,7 @@ impl Model {
 }
 
 impl Validator {
-    fn state(&self) -> ValidatorState {
+    pub(super) fn state(&self) -> ValidatorState {
         ValidatorState {
             name: self.name.clone(),
             key: self.key,
@@ -145,6 +153,8 @@ impl Validator {
             rewards: Amount::new(self.rewards),
             window: self.window,
             missed: BlockCount::new(self.missed),
+            epoch: 0,
+            unattested: BlockCount::new(0),
             slash: self.offence_height.map(|height| Slash {
                 power_share: BasisPoints::saturating(self.power_share),
                 offence_height: Height::new(height),

@@ -95,9 +95,12 @@ ParameterValue: c.Codec[t.ParameterValue] = c.decimal(128)
 
 Release: c.Codec[t.Release] = c.release
 
+RulesVersion: c.Codec[t.RulesVersion] = c.decimal(32)
+
 Upgrade: c.Codec[t.Upgrade] = c.struct({
     "release": Release,
     "height": Height,
+    "rules_version": RulesVersion,
 })
 
 VotingPower: c.Codec[t.VotingPower] = c.decimal(64)
@@ -157,6 +160,7 @@ ProposalContent: c.Codec[t.ProposalContent] = c.variants({
         "kind": Name,
         "parameters": c.sequence(ConsensusParameter, 16),
     }),
+    "cancel_consensus_change": None,
 })
 
 ProposalId: c.Codec[t.ProposalId] = c.decimal(64)
@@ -231,6 +235,16 @@ Attestation: c.Codec[t.Attestation] = c.struct({
     "signature": Signature,
 })
 
+TimestampMs: c.Codec[t.TimestampMs] = c.decimal(64)
+
+SignedSlot: c.Codec[t.SignedSlot] = c.struct({
+    "time": TimestampMs,
+    "height": Height,
+    "header": Hash,
+    "validator": Address,
+    "signature": Signature,
+})
+
 Evidence: c.Codec[t.Evidence] = c.variants({
     "double_vote": c.struct({
         "first": Vote,
@@ -243,6 +257,10 @@ Evidence: c.Codec[t.Evidence] = c.variants({
     "conflicting_attestations": c.struct({
         "first": Attestation,
         "second": Attestation,
+    }),
+    "double_slot": c.struct({
+        "first": SignedSlot,
+        "second": SignedSlot,
     }),
 })
 
@@ -392,13 +410,13 @@ StorageAction: c.Codec[t.StorageAction] = c.variants({
     }),
 })
 
+Signers: c.Codec[t.Signers] = c.byte_string(32)
+
 Version: c.Codec[t.Version] = c.variants({
     "v1": None,
 })
 
 GenesisHash: c.Codec[t.GenesisHash] = c.fixed_hex(32)
-
-TimestampMs: c.Codec[t.TimestampMs] = c.decimal(64)
 
 MerkleRoot: c.Codec[t.MerkleRoot] = c.fixed_hex(32)
 
@@ -445,11 +463,52 @@ Header: c.Codec[t.Header] = c.struct({
     "validators_root": MerkleRoot,
     "next_validators_root": MerkleRoot,
     "parameters": ParametersHash,
+    "era": Era,
+    "first_round": Round,
+    "attestations": Hash,
     "seal": Seal,
 })
 
+QuorumLink: c.Codec[t.QuorumLink] = c.struct({
+    "link": Link,
+    "signers": Signers,
+    "signatures": c.sequence(Signature, 256),
+})
+
+Certificate: c.Codec[t.Certificate] = c.variants({
+    "solo": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "signature": Signature,
+    }),
+    "quorum": c.struct({
+        "height": Height,
+        "round": Round,
+        "value": BlockId,
+        "signers": Signers,
+        "signatures": c.sequence(Signature, 256),
+    }),
+    "attested": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.sequence(Header, 64),
+        "quorum": QuorumLink,
+    }),
+    "work": c.struct({
+        "height": Height,
+        "value": BlockId,
+        "descendants": c.sequence(Header, 64),
+    }),
+})
+
+Validator: c.Codec[t.Validator] = c.struct({
+    "key": PublicKey,
+    "power": VotingPower,
+})
+
 LightClientAttack: c.Codec[t.LightClientAttack] = c.struct({
-    "vote": Vote,
+    "certificate": Certificate,
+    "validators": c.sequence(Validator, 256),
     "forged": Header,
     "canonical": Header,
     "bonded_height": Height,
@@ -558,45 +617,12 @@ Transaction: c.Codec[t.Transaction] = c.bounded(c.struct({
     "signature": Signature,
 }), 262144)
 
-Signers: c.Codec[t.Signers] = c.byte_string(32)
-
-QuorumLink: c.Codec[t.QuorumLink] = c.struct({
-    "link": Link,
-    "signers": Signers,
-    "signatures": c.sequence(Signature, 256),
-})
-
-Certificate: c.Codec[t.Certificate] = c.variants({
-    "solo": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "signature": Signature,
-    }),
-    "quorum": c.struct({
-        "height": Height,
-        "round": Round,
-        "value": BlockId,
-        "signers": Signers,
-        "signatures": c.sequence(Signature, 256),
-    }),
-    "attested": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "descendants": c.sequence(Header, 64),
-        "quorum": QuorumLink,
-    }),
-    "work": c.struct({
-        "height": Height,
-        "value": BlockId,
-        "descendants": c.sequence(Header, 64),
-    }),
-})
-
 Block: c.Codec[t.Block] = c.bounded(c.struct({
     "header": Header,
     "transactions": c.sequence(Transaction, 65536),
-    "evidence": c.sequence(Evidence, 64),
+    "evidence": c.sequence(Evidence, 16),
     "parent_certificate": c.option(Certificate),
+    "attestations": c.option(QuorumLink),
 }), 16777216)
 
 BlockCount: c.Codec[t.BlockCount] = c.decimal(64)
@@ -709,11 +735,6 @@ Claim: c.Codec[t.Claim] = c.variants({
         "place": InclusionProof,
         "journal": StateProof,
     }),
-})
-
-Validator: c.Codec[t.Validator] = c.struct({
-    "key": PublicKey,
-    "power": VotingPower,
 })
 
 ValidatorSet: c.Codec[t.ValidatorSet] = rules.validator_set(c.sequence(Validator, 256))
@@ -861,6 +882,10 @@ Parameters: c.Codec[t.Parameters] = c.struct({
     "time_drift_max": DurationMs,
     "evidence_age_blocks_max": BlockCount,
     "unbonding_blocks": BlockCount,
+    "trusting_period": DurationMs,
+    "state_deposit": Amount,
+    "state_byte_deposit": Amount,
+    "rules_version": RulesVersion,
 })
 
 Limits: c.Codec[t.Limits] = c.struct({
@@ -916,6 +941,7 @@ NodeStatus: c.Codec[t.NodeStatus] = c.struct({
     "peers": c.integer(32),
     "pending": c.integer(32),
     "base_fee": Amount,
+    "suggested_tip": Amount,
     "validator": c.option(Address),
 })
 
@@ -1115,6 +1141,10 @@ StateKey: c.Codec[t.StateKey] = c.variants({
     "row": c.struct({
         "database": Name,
         "key": c.byte_string(256),
+    }),
+    "evidence_window": None,
+    "offence_count": c.struct({
+        "validator": Address,
     }),
 })
 

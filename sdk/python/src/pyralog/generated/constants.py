@@ -48,6 +48,7 @@ DOMAINS = {
     "storage seed": "pyralog 2026-12-26 storage seed v1",
     "storage sample": "pyralog 2026-12-26 storage sample v1",
     "unsealed header": "pyralog 2026-12-26 unsealed header v1",
+    "quorum link": "pyralog 2026-12-30 quorum link v1",
     "block work": "pyralog 2026-12-26 block work v1",
     "database secret": "pyralog 2026-12-27 database secret v1",
     "private value": "pyralog 2026-12-27 private value v1",

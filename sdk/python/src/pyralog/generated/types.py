@@ -319,7 +319,7 @@ class ProposalContentTreasurySpendFields(TypedDict):
 
 @final
 class ProposalContentTreasurySpend(TypedDict):
-    """Pays tokens from the treasury."""
+    """Pays tokens from the treasury. A consortium without fees issues them, as a quota for state."""
 
     treasury_spend: ProposalContentTreasurySpendFields
 
@@ -327,12 +327,16 @@ class ProposalContentTreasurySpend(TypedDict):
 Release: TypeAlias = str
 
 
+RulesVersion: TypeAlias = int
+
+
 @final
 class Upgrade(TypedDict):
-    """Minimum release of the node, from a height on."""
+    """Minimum release of the node and version of the rules, from a height on."""
 
     release: Release
     height: Height
+    rules_version: RulesVersion
 
 
 @final
@@ -481,6 +485,7 @@ ProposalContent: TypeAlias = (
     | ProposalContentReplaceMember
     | ProposalContentRegisterStatement
     | ProposalContentChangeConsensus
+    | Literal["cancel_consensus_change"]
 )
 """Change that a proposal makes. New variants are appended at the end."""
 
@@ -649,10 +654,38 @@ class EvidenceConflictingAttestations(TypedDict):
     conflicting_attestations: EvidenceConflictingAttestationsFields
 
 
+TimestampMs: TypeAlias = int
+
+
+@final
+class SignedSlot(TypedDict):
+    """Signature of a proposer for the block of a slot."""
+
+    time: TimestampMs
+    height: Height
+    header: Hash
+    validator: Address
+    signature: Signature
+
+
+@final
+class EvidenceDoubleSlotFields(TypedDict):
+    first: SignedSlot
+    second: SignedSlot
+
+
+@final
+class EvidenceDoubleSlot(TypedDict):
+    """Two different blocks for one slot."""
+
+    double_slot: EvidenceDoubleSlotFields
+
+
 Evidence: TypeAlias = (
     EvidenceDoubleVote
     | EvidenceDoubleProposal
     | EvidenceConflictingAttestations
+    | EvidenceDoubleSlot
 )
 """Self-contained proof that a validator equivocated; anyone can verify it at any time. New variants are appended at the end."""
 
@@ -1106,14 +1139,45 @@ class ActionAppendBatch(TypedDict):
     append_batch: ActionAppendBatchFields
 
 
+@final
+class CertificateSoloFields(TypedDict):
+    height: Height
+    value: BlockId
+    signature: Signature
+
+
+@final
+class CertificateSolo(TypedDict):
+    """Signature of the only validator of a development network."""
+
+    solo: CertificateSoloFields
+
+
+Signers: TypeAlias = bytes
+"""Bitmap of validators: validator `i` is bit `i % 8` (least significant first) of byte `i / 8`."""
+
+
+@final
+class CertificateQuorumFields(TypedDict):
+    height: Height
+    round: Round
+    value: BlockId
+    signers: Signers
+    signatures: list[Signature]
+
+
+@final
+class CertificateQuorum(TypedDict):
+    """Precommits of a quorum (quorum certificate)."""
+
+    quorum: CertificateQuorumFields
+
+
 Version: TypeAlias = Literal["v1"]
 """Format version: the first byte of a format that may change. Decoders reject unknown versions."""
 
 
 GenesisHash: TypeAlias = str
-
-
-TimestampMs: TypeAlias = int
 
 
 MerkleRoot: TypeAlias = str
@@ -1193,14 +1257,73 @@ class Header(TypedDict):
     validators_root: MerkleRoot
     next_validators_root: MerkleRoot
     parameters: ParametersHash
+    era: Era
+    first_round: Round
+    attestations: Hash
     seal: Seal
 
 
 @final
-class LightClientAttack(TypedDict):
-    """Proof that a validator precommitted a header that cannot be part of the chain."""
+class QuorumLink(TypedDict):
+    """Attestations of a quorum to one link (supermajority link)."""
 
-    vote: Vote
+    link: Link
+    signers: Signers
+    signatures: list[Signature]
+
+
+@final
+class CertificateAttestedFields(TypedDict):
+    height: Height
+    value: BlockId
+    descendants: list[Header]
+    quorum: QuorumLink
+
+
+@final
+class CertificateAttested(TypedDict):
+    """Attestations of a quorum that finalize the block or one of its descendants."""
+
+    attested: CertificateAttestedFields
+
+
+@final
+class CertificateWorkFields(TypedDict):
+    height: Height
+    value: BlockId
+    descendants: list[Header]
+
+
+@final
+class CertificateWork(TypedDict):
+    """Mined blocks on top of the block."""
+
+    work: CertificateWorkFields
+
+
+Certificate: TypeAlias = (
+    CertificateSolo
+    | CertificateQuorum
+    | CertificateAttested
+    | CertificateWork
+)
+"""Proof that a block is final. New variants are appended at the end."""
+
+
+@final
+class Validator(TypedDict):
+    """Member of a validator set."""
+
+    key: PublicKey
+    power: VotingPower
+
+
+@final
+class LightClientAttack(TypedDict):
+    """Proof that validators certified a header that cannot be part of the chain."""
+
+    certificate: Certificate
+    validators: list[Validator]
     forged: Header
     canonical: Header
     bonded_height: Height
@@ -1213,7 +1336,7 @@ class ActionReportLightClientAttackFields(TypedDict):
 
 @final
 class ActionReportLightClientAttack(TypedDict):
-    """Reports that a validator signed a forged header for a light client."""
+    """Reports that validators certified a forged header for a light client."""
 
     report_light_client_attack: ActionReportLightClientAttackFields
 
@@ -1313,87 +1436,6 @@ class Transaction(TypedDict):
 
 
 @final
-class CertificateSoloFields(TypedDict):
-    height: Height
-    value: BlockId
-    signature: Signature
-
-
-@final
-class CertificateSolo(TypedDict):
-    """Signature of the only validator of a development network."""
-
-    solo: CertificateSoloFields
-
-
-Signers: TypeAlias = bytes
-"""Bitmap of validators: validator `i` is bit `i % 8` (least significant first) of byte `i / 8`."""
-
-
-@final
-class CertificateQuorumFields(TypedDict):
-    height: Height
-    round: Round
-    value: BlockId
-    signers: Signers
-    signatures: list[Signature]
-
-
-@final
-class CertificateQuorum(TypedDict):
-    """Precommits of a quorum (quorum certificate)."""
-
-    quorum: CertificateQuorumFields
-
-
-@final
-class QuorumLink(TypedDict):
-    """Attestations of a quorum to one link (supermajority link)."""
-
-    link: Link
-    signers: Signers
-    signatures: list[Signature]
-
-
-@final
-class CertificateAttestedFields(TypedDict):
-    height: Height
-    value: BlockId
-    descendants: list[Header]
-    quorum: QuorumLink
-
-
-@final
-class CertificateAttested(TypedDict):
-    """Attestations of a quorum that finalize the block or one of its descendants."""
-
-    attested: CertificateAttestedFields
-
-
-@final
-class CertificateWorkFields(TypedDict):
-    height: Height
-    value: BlockId
-    descendants: list[Header]
-
-
-@final
-class CertificateWork(TypedDict):
-    """Mined blocks on top of the block."""
-
-    work: CertificateWorkFields
-
-
-Certificate: TypeAlias = (
-    CertificateSolo
-    | CertificateQuorum
-    | CertificateAttested
-    | CertificateWork
-)
-"""Proof that a block is final. New variants are appended at the end."""
-
-
-@final
 class Block(TypedDict):
     """Block with header and body."""
 
@@ -1401,6 +1443,7 @@ class Block(TypedDict):
     transactions: list[Transaction]
     evidence: list[Evidence]
     parent_certificate: Certificate | None
+    attestations: QuorumLink | None
 
 
 BlockCount: TypeAlias = int
@@ -1685,14 +1728,6 @@ Claim: TypeAlias = (
 """Fact that a header commits to. New variants are appended at the end."""
 
 
-@final
-class Validator(TypedDict):
-    """Member of a validator set."""
-
-    key: PublicKey
-    power: VotingPower
-
-
 ValidatorSet: TypeAlias = list[Validator]
 """Validator set of a height."""
 
@@ -1929,6 +1964,10 @@ class Parameters(TypedDict):
     time_drift_max: DurationMs
     evidence_age_blocks_max: BlockCount
     unbonding_blocks: BlockCount
+    trusting_period: DurationMs
+    state_deposit: Amount
+    state_byte_deposit: Amount
+    rules_version: RulesVersion
 
 
 @final
@@ -1999,6 +2038,7 @@ class NodeStatus(TypedDict):
     peers: int
     pending: int
     base_fee: Amount
+    suggested_tip: Amount
     validator: Address | None
 
 
@@ -2501,6 +2541,18 @@ class StateKeyRow(TypedDict):
     row: StateKeyRowFields
 
 
+@final
+class StateKeyOffenceCountFields(TypedDict):
+    validator: Address
+
+
+@final
+class StateKeyOffenceCount(TypedDict):
+    """Number of a validator's offences that blocks have recorded without a deposit: an `OffenceCount`."""
+
+    offence_count: StateKeyOffenceCountFields
+
+
 StateKey: TypeAlias = (
     Literal["chain"]
     | StateKeyAccount
@@ -2543,6 +2595,8 @@ StateKey: TypeAlias = (
     | StateKeyVerifiedLog
     | Literal["app_hash"]
     | StateKeyRow
+    | Literal["evidence_window"]
+    | StateKeyOffenceCount
 )
 """Key of the state. New variants are appended at the end."""
 

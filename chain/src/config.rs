@@ -39,7 +39,8 @@ impl Canonical for ChainConfig {
 }
 
 impl ChainConfig {
-    pub(crate) fn of(genesis: &Genesis) -> Self {
+    /// Returns the configuration of the first block.
+    pub fn of(genesis: &Genesis) -> Self {
         Self {
             parameters: *genesis.parameters(),
             membership: genesis.membership().cloned(),

@@ -427,6 +427,11 @@ impl<'a, R: StateReader> Execution<'a, R> {
         Ok(recorded.map(drop))
     }
 
+    /// Returns the total of all deposits.
+    pub(crate) fn deposits(&self) -> Result<Amount, StateError<R::Error>> {
+        Ok(self.state.require::<Economy>(StateKey::Economy)?.deposits)
+    }
+
     /// Discards the block and returns the receipt of its last transaction.
     pub fn into_last_receipt(mut self) -> Option<Receipt> {
         self.receipts.pop()

@@ -35,6 +35,10 @@ pub struct Simulation {
     pub receipt: Receipt,
     /// Price of a byte and of a unit of compute in that block.
     pub base_fee: Amount,
+    /// Deposits that the transaction would pay, after its refunds.
+    pub deposit: Amount,
+    /// Deposits that it would get back, after its payments.
+    pub refund: Amount,
 }
 
 impl<R: StateReader> Ledger<R> {
@@ -192,13 +196,20 @@ impl Simulator {
             id: body.id(),
             bytes: signed.encoded_bytes(),
         };
+        let before = execution.deposits().map_err(CheckError::State)?.get();
         execution.apply(candidate).map_err(|error| match error {
             ExecuteError::Invalid(reason) => SimulateError::Invalid(reason),
             ExecuteError::State(error) => SimulateError::State(error.into()),
         })?;
+        let after = execution.deposits().map_err(CheckError::State)?.get();
         let receipt = execution.into_last_receipt();
         let receipt = receipt.expect("the transaction has just left it");
-        Ok(Simulation { receipt, base_fee })
+        Ok(Simulation {
+            receipt,
+            base_fee,
+            deposit: Amount::new(after.saturating_sub(before)),
+            refund: Amount::new(before.saturating_sub(after)),
+        })
     }
 }
 

@@ -12,7 +12,10 @@ use pyralog_guard::{ImportError, InterchangeError};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::DecodeError;
-use pyralog_primitives::{Address, Amount, BadSignature, GenesisHash, Hash, Height, WeakKey};
+use pyralog_primitives::governance::Release;
+use pyralog_primitives::{
+    Address, Amount, BadSignature, GenesisHash, Hash, Height, RulesVersion, WeakKey,
+};
 use pyralog_timestamp::CertificateFileError;
 use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
@@ -257,6 +260,13 @@ pub(crate) enum CliError {
     NewMistakes(Vec<GenesisError>),
     #[error("the document has no valid chain_id; `pyralog genesis validate` shows the error")]
     NoChainId,
+    #[error(
+        "release {release} lacks version {version} of the rules, so the chain would stop; name the release that has it"
+    )]
+    RulesBeyondRelease {
+        release: Release,
+        version: RulesVersion,
+    },
     #[error("the [network] table has no list named 'bootstrap'; see `pyralog genesis new`")]
     NoPeerList,
     #[error(

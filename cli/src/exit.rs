@@ -93,6 +93,7 @@ impl CommandError for CliError {
             | Self::NoPeerList => Exit::Config,
             Self::Keystore { problem, .. } => exit_of_keystore(problem),
             Self::KeyExists { .. }
+            | Self::RulesBeyondRelease { .. }
             | Self::NoSuchKey { .. }
             | Self::NoPeerAddress { .. }
             | Self::PeerOnOtherNetwork { .. }

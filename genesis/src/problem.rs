@@ -405,7 +405,7 @@ pub enum Problem {
     /// The proof of possession is invalid.
     #[error(
         "invalid proof of possession for chain '{chain_id}'; \
-         have the validator sign for this chain id, and copy all fields unchanged"
+         it was made for another chain id, or a field has changed since; have the validator sign again"
     )]
     PossessionRefused {
         /// Chain id that the validator must sign.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use pyralog_chain::ConsensusSchedule;
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
 use pyralog_primitives::{BlockId, Height, SecretKey};
@@ -86,15 +87,30 @@ pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Resul
         "does not support failover; remove --failover"
     } else if kind.has_forks() && is_external {
         "does not support ABCI, which cannot undo a block"
-    } else if args.fallback_checkpoint.is_some() && (is_external || genesis.membership().is_none())
-    {
-        "has no fallback; remove --fallback-checkpoint"
     } else if args.discard_rounds.is_some() && matches!(args.command, Some(Command::Abci(_))) {
         "is replaced by CometBFT here; remove --discard-rounds"
     } else {
         return Ok(());
     };
     Err(NodeError::WrongConsensus { kind, problem })
+}
+
+/// Checks that the flags suit the consensus that the stored chain has reached, or has scheduled.
+pub(crate) fn check_schedule(
+    network: &ChainSpec,
+    schedule: &ConsensusSchedule,
+) -> Result<(), NodeError> {
+    let kind = schedule.current.kind();
+    let next = schedule
+        .scheduled
+        .map_or(kind, |change| change.consensus.kind());
+    if network.fallback_checkpoint.is_some()
+        && ![kind, next].contains(&ConsensusKind::PosPowFallback)
+    {
+        let problem = "has no fallback; remove --fallback-checkpoint";
+        return Err(NodeError::WrongConsensus { kind, problem });
+    }
+    Ok(())
 }
 
 /// Loads the configuration from all layers.

@@ -41,7 +41,7 @@ use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::health::Health;
 use crate::home::Home;
-use crate::inputs::ChainSpec;
+use crate::inputs::{ChainSpec, check_schedule};
 use crate::listener::{Purpose, bind};
 use crate::peers;
 use crate::pool::{self, Pool, PoolHandle};
@@ -99,6 +99,7 @@ impl Node {
         (p2p_runtime, sql_threads): (&Handle, Option<SqlThreads>),
     ) -> Result<Self, NodeError> {
         let replica = open(&network, home, &settings, files)?;
+        check_schedule(&network, &replica.ledger.rules().config.consensus)?;
         let app = abci::connect_app(&settings.consensus, &network.genesis, &replica, home).await?;
         let is_under_cometbft = matches!(consensus, ConsensusMode::CometBft(_));
         let metrics = Arc::new(Metrics::new(env!("CARGO_PKG_VERSION")));

@@ -212,6 +212,9 @@ pub enum CertificateError {
     /// The descendants are no chain from the block to the finalized checkpoint.
     #[error("the headers in the certificate do not lead from the block to a finalized checkpoint")]
     BrokenChain,
+    /// The header has height 0.
+    #[error("the certified header has height 0, but the first block has height 1")]
+    BeforeFirstBlock,
     /// The certificate is of another consensus than its block.
     #[error("the kind of the certificate does not match the seal of the block")]
     WrongKind,
@@ -313,9 +316,12 @@ impl Certificate {
         SignBytes::vote(genesis, kind, self.height(), self.round(), value)
     }
 
-    /// Checks that the certificate has the kind and the era of its block. Other signatures would conflict with no
-    /// honest ones.
+    /// Checks that the certificate has the kind and the era of its block, and a height at which a chain has one. Other
+    /// signatures would conflict with no honest ones.
     pub fn check_header(&self, header: &Header) -> Result<(), CertificateError> {
+        if header.height < Height::FIRST {
+            return Err(CertificateError::BeforeFirstBlock);
+        }
         if matches!(self, Self::Solo { .. } | Self::Quorum { .. }) != (header.seal == Seal::Empty) {
             return Err(CertificateError::WrongKind);
         }

@@ -85,12 +85,14 @@ impl LightClientAttack {
         }
     }
 
-    /// Verifies that a header which contradicts the canonical one has a valid certificate, and returns its signers. The
-    /// caller must check that the chain has the canonical header, and the power of the signers.
+    /// Verifies that a header which contradicts the canonical one has a valid certificate, and returns its signers. A
+    /// header above the `block` with this evidence is forged in any case: it cannot descend from a block that names it.
+    /// The caller must check that the chain has the canonical header, and the power of the signers.
     pub fn verify(
         &self,
         genesis: GenesisHash,
         rule: FinalityRule,
+        block: Height,
     ) -> Result<Vec<PublicKey>, EvidenceError> {
         let Self {
             certificate,
@@ -102,7 +104,7 @@ impl LightClientAttack {
         let is_discarded = matches!(certificate, Certificate::Quorum { round, .. } if *round < canonical.first_round)
             && (forged.height, forged.validators_root)
                 == (canonical.height, canonical.validators_root);
-        if is_discarded || !contradicts(canonical, forged) {
+        if is_discarded || !(contradicts(canonical, forged) || forged.height > block) {
             return Err(EvidenceError::NoConflict);
         }
         let set =

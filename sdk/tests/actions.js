@@ -28,7 +28,10 @@ export async function listActions(node, account) {
     return { ...vote, validator: former, signature: VALIDATOR_KEYS[0].sign(sdk.voteSignBytes(header.genesis, vote)) };
   };
   const forged = { ...header, state_root: HASH };
-  const attack = { vote: precommit(50 + account, sdk.blockId(forged)), forged, canonical: header, bonded_height: 1n };
+  const validators = [{ key: VALIDATOR_KEYS[0].publicKey, power: 1_000n }];
+  const { height, round, value, signature } = precommit(50 + account, sdk.blockId(forged));
+  const certificate = { quorum: { height, round, value, signers: Uint8Array.of(1), signatures: [signature] } };
+  const attack = { certificate, validators, forged, canonical: header, bonded_height: 1n };
   const key = sdk.utf8("key");
   const kept = `${name}.kept`;
 
@@ -60,9 +63,10 @@ export async function listActions(node, account) {
     [propose("text")],
     [propose({ set_parameter: { name: "quorum", value: 4_000n } })],
     [propose({ treasury_spend: { to: address, amount: 1_000_000n * TOKEN } }), "treasury_too_low"],
-    [propose({ upgrade: { release: "1.2.3", height: 1_000_000n } })],
+    [propose({ upgrade: { release: "1.2.3", height: 1_000_000n, rules_version: 2n } })],
     [propose("cancel_upgrade"), "no_upgrade"],
     [propose({ change_consensus: { height: 1_000_000n, kind: "pow", parameters: [] } }), "unsupported_consensus"],
+    [propose("cancel_consensus_change"), "no_consensus_change"],
     [propose({ add_member: { registration, power: 1n } }), "unsupported_action"],
     [propose({ remove_member: { validator } }), "unsupported_action"],
     [propose({ replace_member: { validator, registration } }), "unsupported_action"],

@@ -50,6 +50,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             .verify(
                 self.rules.genesis,
                 self.rules.config.consensus.current.finality_rule(),
+                self.height,
             )
             .map_err(|error| ActionError::from(InvalidEvidence::from(error)))?;
         let attackers: Vec<_> = members

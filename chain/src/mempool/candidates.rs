@@ -77,10 +77,13 @@ impl Mempool {
 
     /// Returns a tip per byte and per unit of compute that reaches the next block: zero unless the candidates exceed it.
     pub fn suggested_tip(&mut self) -> Amount {
-        // Without fees, balances are quotas, and the rate limit shares the block.
-        if self.rate_limit.is_some() {
-            return Amount::ZERO;
-        }
+        // Senders can claim compute that they do not use, so the base fee bounds the tip where it follows the real demand.
+        let is_pool_busy = self.bytes().get() > self.limits.bytes_max.get() / 2;
+        let tip_max = if is_pool_busy || self.rate_limit.is_some() {
+            Amount::MAX
+        } else {
+            self.base_fee()
+        };
         let (base_fee, capacity, mut used) = (
             self.base_fee(),
             Usage::block_capacity(&self.rules.parameters),
@@ -92,7 +95,8 @@ impl Mempool {
             if used.bytes > capacity.bytes || used.compute > capacity.compute {
                 return last_fitting
                     .unwrap_or(one.priority())
-                    .tip_above(CostUnits::ONE);
+                    .tip_above(CostUnits::ONE)
+                    .min(tip_max);
             }
             last_fitting = Some(one.priority());
         }

@@ -39,6 +39,9 @@ pub(super) struct Indexes {
     /// Tails behind nonce gaps, by priority.
     gapped: BTreeMap<(Priority, LatestFirst), QueueId>,
     gapped_weight: u64,
+    /// Tails that are not heads, by priority; also in `tails`.
+    followers: BTreeMap<(Priority, LatestFirst), QueueId>,
+    follower_weight: u64,
 }
 
 /// Next transaction to evict.
@@ -60,6 +63,8 @@ impl Indexes {
             underpriced_tails: BTreeMap::new(),
             gapped: BTreeMap::new(),
             gapped_weight: 0,
+            followers: BTreeMap::new(),
+            follower_weight: 0,
         }
     }
 
@@ -69,6 +74,10 @@ impl Indexes {
 
     pub(super) fn gapped_weight(&self) -> ByteCount {
         ByteCount::new(self.gapped_weight)
+    }
+
+    pub(super) fn follower_weight(&self) -> ByteCount {
+        ByteCount::new(self.follower_weight)
     }
 
     pub(super) fn includable_heads(&self) -> &BTreeMap<HeadKey, QueueWithLimit> {
@@ -155,6 +164,20 @@ impl Indexes {
                 self.gapped.insert(priority_key(tail), queue);
             }
         }
+        let follower = |data: &IndexData| {
+            data.ready_tail
+                .as_ref()
+                .filter(|_| data.ready > 1)
+                .map(priority_key)
+        };
+        if let Some(key) = follower(before) {
+            self.followers.remove(&key);
+        }
+        if let Some(key) = follower(after) {
+            self.followers.insert(key, queue);
+        }
+        self.follower_weight -= before.follower_weight.get();
+        self.follower_weight += after.follower_weight.get();
         self.gapped_weight -= before.gapped_weight.get();
         self.gapped_weight += after.gapped_weight.get();
     }
@@ -192,12 +215,18 @@ impl Indexes {
     }
 
     /// Returns the queue tail to evict next: first those behind a nonce gap; then the one
-    /// furthest below the base fee; then the one with the lowest priority.
-    pub(super) fn cheapest(&self) -> Option<EvictionCandidate> {
+    /// furthest below the base fee; then the one with the lowest priority, a follower if `spares_heads` is set.
+    pub(super) fn cheapest(&self, spares_heads: bool) -> Option<EvictionCandidate> {
         if let Some(gapped) = self.cheapest_gapped() {
             return Some(gapped);
         }
-        let (&(priority, _), &(lowest, _)) = self.tails.first_key_value()?;
+        let (&(priority, _), &lowest) = match self.followers.first_key_value() {
+            Some(follower) if spares_heads => follower,
+            _ => self
+                .tails
+                .first_key_value()
+                .map(|(key, (queue, _))| (key, queue))?,
+        };
         let (standing, queue) = match self.underpriced_tails.first_key_value() {
             Some((_, &queue)) => (Standing::Underpriced, queue),
             None => (Standing::Ready, lowest),

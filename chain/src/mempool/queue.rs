@@ -64,6 +64,8 @@ pub(super) struct IndexData {
     pub(super) gapped_tail: Option<Tail>,
     /// Counted memory of the transactions behind a nonce gap.
     pub(super) gapped_weight: ByteCount,
+    /// Counted memory of the *followers*: the transactions without a gap, except the head.
+    pub(super) follower_weight: ByteCount,
 }
 
 /// Sender's next transaction, for block building.
@@ -190,6 +192,7 @@ impl Queue {
             ready_tail: if behind.is_empty() { tail(front) } else { None },
             gapped_tail: tail(behind),
             gapped_weight: ByteCount::new(behind.iter().map(weight).sum()),
+            follower_weight: ByteCount::new(front.iter().skip(1).map(weight).sum()),
         }
     }
 }

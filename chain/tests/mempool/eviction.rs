@@ -281,3 +281,16 @@ fn invalid_limits_are_rejected() {
     };
     assert_eq!(new(nobody), Some(LimitsError::NoSender));
 }
+
+#[test]
+fn followers_with_high_tips_displace_no_head_from_half_of_the_pool() {
+    let (mut pool, ledger) = (small_pool(), MemoryAccounts::funded(20, 0));
+    let first = must_admit(&mut pool, &ledger, draft(0, 0).tip(0));
+    for (sender, nonce) in (2..20).flat_map(|sender| (0..40).map(move |nonce| (sender, nonce))) {
+        let flood = draft(sender, nonce).tip(1_000_000).valid_until(11);
+        pool.admit(NOW, flood.pool_transaction(), &ledger).unwrap();
+    }
+    assert!(pool.bytes().get() > 290_000);
+    assert_eq!(standing(&pool, &first), Some(Standing::Ready));
+    must_admit(&mut pool, &ledger, draft(1, 0).tip(0));
+}

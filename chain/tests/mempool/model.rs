@@ -325,15 +325,33 @@ impl Model {
         too_much.into_iter().rev().map(drop).collect()
     }
 
+    /// Returns the bytes of the transactions without a gap that are not the first of their sender.
+    fn follower_bytes(&self) -> u64 {
+        let all = self.standings();
+        all.windows(2)
+            .filter(|pair| {
+                pair[0].0.transaction.sender() == pair[1].0.transaction.sender()
+                    && pair[1].1 != Standing::Gapped
+            })
+            .map(|pair| pair[1].0.transaction.weight().get())
+            .sum()
+    }
+
     /// Returns the queue tail to evict next, with its eviction order.
-    fn cheapest(&self) -> (EvictionOrder, Priority, u64) {
+    fn cheapest(&self, spares_heads: bool) -> (EvictionOrder, Priority, u64) {
         let all = self.standings();
         let ends = all.chunk_by(|(one, _), (other, _)| {
             one.transaction.sender() == other.transaction.sender()
         });
-        ends.map(tail_eviction_order)
-            .min_by_key(|worth| worth.0)
+        ends.map(|queue| (tail_eviction_order(queue), queue.len() == 1))
+            .min_by_key(|(worth, is_head)| {
+                (
+                    spares_heads && *is_head && worth.0.0 == Standing::Ready,
+                    worth.0,
+                )
+            })
             .unwrap()
+            .0
     }
 
     fn make_room(
@@ -341,6 +359,7 @@ impl Model {
         newcomer: Option<(u64, &PoolTransaction)>,
     ) -> Result<Vec<RemovedTransaction>, Rejection> {
         let (mut left, mut owed, mut refused, mut price) = (Vec::new(), 0, None, Amount::ZERO);
+        let mut owed_follower = 0;
         loop {
             let reason = if self.bytes() + owed > self.limits.bytes_max.get() {
                 EvictionReason::PoolFull
@@ -349,9 +368,13 @@ impl Model {
             } else {
                 break;
             };
-            let ((standing, _, _), priority, arrival) = self.cheapest();
+            let followers = self.follower_bytes();
+            let ((standing, _, _), priority, arrival) =
+                self.cheapest(followers + owed_follower > self.limits.bytes_max.get() / 2);
+            let gone = self.remove(arrival, RemovalReason::Evicted { reason });
             if let Some((_, checked)) = newcomer.filter(|(own, _)| *own == arrival) {
                 owed = checked.weight().get();
+                owed_follower = followers - self.follower_bytes();
                 refused = Some(standing);
             } else if let (Some(_), Some((_, checked))) = (refused, newcomer) {
                 price = match standing {
@@ -359,7 +382,7 @@ impl Model {
                     Standing::Underpriced | Standing::Gapped => Amount::ZERO,
                 };
             }
-            left.push(self.remove(arrival, RemovalReason::Evicted { reason }));
+            left.push(gone);
         }
         match refused {
             None => Ok(left),

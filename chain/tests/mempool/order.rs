@@ -3,6 +3,7 @@
 use pyralog_chain::ChainConfig;
 use pyralog_chain::ConsensusSchedule;
 use pyralog_chain::TransactionSource;
+use pyralog_chain::fees::default_tip;
 use pyralog_chain::mempool::{Limits, Mempool, PoolTransaction, Standing, work_puzzle};
 use pyralog_genesis::{Consensus, ConsensusKind};
 use pyralog_genesis::{MembersParameters, Membership, MembershipParameters, Parameters};
@@ -180,4 +181,27 @@ fn small_transactions_keep_a_large_one_out_only_by_paying_more_in_total() {
             (small_count + 1, is_first)
         );
     }
+}
+
+#[test]
+fn suggested_tip_exceeds_the_base_fee_only_in_a_busy_pool_and_clients_bound_it() {
+    let (mut pool, ledger) = (small_pool(), MemoryAccounts::funded(9, 0));
+    let claim = |sender| {
+        draft(sender, 0)
+            .compute(50_000_000)
+            .tip(1 << 40)
+            .fee_max(1 << 41)
+    };
+    must_admit(&mut pool, &ledger, claim(0));
+    assert_eq!(pool.suggested_tip(), Amount::ZERO);
+    must_admit(&mut pool, &ledger, claim(1));
+    assert_eq!(pool.suggested_tip(), BASE_FEE);
+    for sender in 2..5 {
+        must_admit(&mut pool, &ledger, claim(sender).bytes(60_000));
+    }
+    assert!(pool.suggested_tip().get() > 20_000);
+    assert_eq!(
+        default_tip(&draft(5, 0).body, pool.suggested_tip()).get(),
+        10_000_000
+    );
 }

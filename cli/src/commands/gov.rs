@@ -6,7 +6,7 @@ use std::path::Path;
 use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalStatus};
 use pyralog_chain::{ActionError, ConsensusChange};
 use pyralog_console::{Console, Row, format_rows};
-use pyralog_genesis::{Consensus, ConsensusKind, MembershipKind, format_time};
+use pyralog_genesis::{Consensus, ConsensusKind, MembershipKind, RULES_VERSION_MAX, format_time};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::governance::{
@@ -211,7 +211,14 @@ fn upgrade(
     rules: Option<RulesVersion>,
     context: &Context<'_>,
 ) -> Result<ProposalContent, CliError> {
+    // No node could continue, and nothing waives the rules.
+    let is_known_release = env!("CARGO_PKG_VERSION")
+        .parse()
+        .is_ok_and(|own: Release| release <= own);
     let rules_version = match rules {
+        Some(version) if version > RULES_VERSION_MAX && is_known_release => {
+            return Err(CliError::RulesBeyondRelease { release, version });
+        }
         Some(version) => version,
         None => {
             MembershipState::open(context)?
@@ -407,8 +414,13 @@ fn content_rows(content: &ProposalContent, kind: MembershipKind) -> Vec<Row> {
 }
 
 fn upgrade_text(upgrade: Upgrade) -> String {
+    let warning = if upgrade.rules_version > RULES_VERSION_MAX {
+        ", which this release lacks; the chain stops there until its validators have it"
+    } else {
+        ""
+    };
     format!(
-        "release {} from height {}, with rules version {}",
+        "release {} from height {}, with rules version {}{warning}",
         upgrade.release, upgrade.height, upgrade.rules_version
     )
 }

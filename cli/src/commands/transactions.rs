@@ -160,6 +160,8 @@ struct DraftView {
     fee_now: Amount,
     fee_max: Amount,
     tip: Amount,
+    deposit: Amount,
+    refund: Amount,
 }
 
 impl DraftView {
@@ -177,18 +179,24 @@ impl DraftView {
             fee_now: draft.simulated.receipt.fee_paid,
             fee_max: body.fee_max,
             tip: body.tip,
+            deposit: draft.simulated.deposit,
+            refund: draft.simulated.refund,
         }
     }
 
     fn rows(&self) -> Vec<Row> {
-        vec![
+        let mut rows = vec![
             ("network", format!("{} ({})", self.chain_id, self.genesis)),
             ("sender", self.sender.to_string()),
             ("nonce", self.nonce.to_string()),
             ("valid until", format!("height {}", self.valid_until)),
             ("fee now", format!("{} tokens", self.fee_now)),
             ("fee limit", format!("{} tokens", self.fee_max)),
-        ]
+        ];
+        for (name, amount) in [("deposit", self.deposit), ("refund", self.refund)] {
+            rows.extend((amount > Amount::ZERO).then(|| (name, format!("{amount} tokens"))));
+        }
+        rows
     }
 }
 

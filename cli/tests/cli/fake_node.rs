@@ -198,6 +198,8 @@ fn default_reply(chain: &Chain, call: &RpcRequest) -> Reply {
         "pyralog_simulateTransaction" => {
             let body = TransactionBody::decode(&decode_hex_param(&call.params)).unwrap();
             Reply::of(SimulationResult {
+                deposit: Amount::ZERO,
+                refund: Amount::ZERO,
                 height: HEIGHT,
                 base_fee: Amount::new(100),
                 receipt: Receipt {

@@ -300,6 +300,8 @@ fn failing_transaction_is_not_sent_and_its_reason_is_explained() {
                 code: FailureCode::new(code),
             };
             Reply::of(SimulationResult {
+                deposit: Amount::ZERO,
+                refund: Amount::ZERO,
                 height: HEIGHT,
                 base_fee: Amount::new(100),
                 receipt: Receipt {

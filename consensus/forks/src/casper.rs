@@ -7,13 +7,14 @@
 //! Invariant: the epoch of the justified checkpoint never decreases.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 
 use pyralog_consensus::{SignatureClaim, Verifier};
 use pyralog_primitives::attestation::{Attestation, EpochCheckpoint, Link, QuorumLink};
 use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{Address, BlockId, Epoch, TimestampMs, VotingPower};
+use pyralog_primitives::{Address, BlockId, Epoch, Height, TimestampMs, VotingPower};
 
 use crate::interface::{Settings, Violation};
 use crate::tree::BlockTree;
@@ -42,8 +43,8 @@ pub(crate) struct Casper {
 #[derive(Debug)]
 struct Remembered {
     attestation: Attestation,
-    /// Set if its target was near the last final block when it arrived.
-    is_near: bool,
+    /// Set if its target was not below the liable heights when it arrived.
+    is_recent: bool,
 }
 
 /// Result of receiving a valid attestation.
@@ -69,14 +70,14 @@ impl Casper {
             .map_or(EpochCheckpoint::ERA_START, |quorum| quorum.link.target)
     }
 
-    /// Receives an attestation during `epoch`. The ledger refuses evidence at a distant height, which would make the
-    /// offender immune. So an attestation whose target is not near only yields to those that it conflicts with.
+    /// Receives an attestation during `epoch`. A validator is reported once, so evidence that the ledger refuses would
+    /// make it immune. A conflict thus counts only at a `liable` height; one whose target is below them yields.
     pub(crate) fn on_attestation(
         &mut self,
         settings: &Settings,
         epoch: Epoch,
         attestation: &Attestation,
-        is_near: bool,
+        liable: &RangeInclusive<Height>,
         verifier: &impl Verifier,
     ) -> Result<Received, Violation> {
         let Attestation {
@@ -92,13 +93,17 @@ impl Casper {
         let key = member.ok_or(Violation::Attestation(validator))?.key;
         let history = self.history.entry(validator).or_default();
         let conflicts = |other: &Remembered| other.attestation.link.conflicts_with(&link);
-        if !is_near && history.iter().any(conflicts) {
-            return Ok(Received::Ignored);
-        }
+        let is_recent = link.target.height >= *liable.start();
         let conflicting = history
             .iter()
-            .find(|other| other.is_near && conflicts(other))
-            .map(|other| other.attestation);
+            .filter(|other| other.is_recent && conflicts(other))
+            .map(|other| other.attestation)
+            .min_by_key(|other| other.link.target.height);
+        let is_early = conflicting
+            .is_some_and(|other| other.link.target.height.min(link.target.height) > *liable.end());
+        if is_early || (!is_recent && history.iter().any(conflicts)) {
+            return Ok(Received::Ignored);
+        }
         // Other epochs are not stored, so that a validator cannot flush its history.
         let is_current = link.target.epoch.get().abs_diff(epoch.get()) <= 1;
         if conflicting.is_none()
@@ -124,7 +129,7 @@ impl Casper {
         }
         history.push_back(Remembered {
             attestation: *attestation,
-            is_near,
+            is_recent,
         });
         self.assemble(settings, link);
         Ok(Received::New)

@@ -1,6 +1,7 @@
 //! The engine: applies inputs, and then does whatever is due.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use pyralog_consensus::{Now, Tick, Verifier};
@@ -48,6 +49,8 @@ pub struct ForkEngine<P, V> {
     /// Header of the last final block.
     final_header: Option<Header>,
     head: Summary,
+    /// Height of the block on which the engine has started.
+    start_height: Height,
     casper: Casper,
     slot_signatures: SlotSignatures,
     uptime: Uptime,
@@ -90,6 +93,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             tree: BlockTree::new(summary),
             final_header: None,
             head: summary,
+            start_height: summary.height,
             casper: Casper::default(),
             slot_signatures: SlotSignatures::default(),
             uptime: Uptime::new(now.time),
@@ -142,7 +146,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
                     &self.settings,
                     epoch,
                     &attestation,
-                    true,
+                    &self.liable_heights(),
                     &self.verifier,
                 );
             }
@@ -374,7 +378,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
                     .on_status(from, (final_height, &head), &context)?;
                 effects.extend(
                     self.slot_signatures
-                        .on_header(&head, &context)
+                        .on_header(&head, &self.liable_heights(), &context)
                         .map(Box::new)
                         .map(Effect::Report),
                 );
@@ -414,16 +418,16 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
                 // Validators that return to a fallback are far behind those that have followed it.
                 let is_stalled =
                     is_stalled(&self.settings.consensus, self.tree.last_final(), now.time);
+                let liable = self.liable_heights();
                 for attestation in attestations.iter() {
-                    let is_near = heights.contains(&attestation.link.target.height.get());
-                    if !is_near && !is_stalled {
+                    if !is_stalled && !heights.contains(&attestation.link.target.height.get()) {
                         continue;
                     }
                     match self.casper.on_attestation(
                         &self.settings,
                         epoch,
                         attestation,
-                        is_near,
+                        &liable,
                         &self.verifier,
                     )? {
                         Received::Ignored => continue,
@@ -499,7 +503,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         };
         effects.extend(
             self.slot_signatures
-                .on_header(&block.header, &context)
+                .on_header(&block.header, &self.liable_heights(), &context)
                 .map(Box::new)
                 .map(Effect::Report),
         );
@@ -620,6 +624,19 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
             head: Box::new(head.or(self.final_header.as_ref())?.clone()),
             justified: self.casper.justified().cloned().map(Box::new),
         })
+    }
+
+    /// Returns the heights at which the ledger accepts evidence against the validators of this era: recent ones, of
+    /// which this node knows that they belong to it.
+    fn liable_heights(&self) -> RangeInclusive<Height> {
+        let recent = self
+            .tree
+            .last_final()
+            .height
+            .get()
+            .saturating_sub(UNFINALIZED_COUNT_MAX as u64);
+        let last = self.head.height.get() + u64::from(!self.settings.ends_era(&self.head));
+        Height::new(recent.max(self.start_height.get() + 1))..=Height::new(last)
     }
 
     fn has_room_above(&self, parent: &Summary) -> bool {

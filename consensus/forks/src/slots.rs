@@ -1,12 +1,13 @@
 //! Detects proposers that sign two blocks for one slot.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use pyralog_consensus::{SignatureClaim, Verifier};
-use pyralog_primitives::TimestampMs;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::UNFINALIZED_COUNT_MAX;
 use pyralog_primitives::vote::{Evidence, SignedSlot};
+use pyralog_primitives::{Height, TimestampMs};
 
 use crate::header::slot_proposer;
 use crate::peers::Context;
@@ -24,6 +25,7 @@ impl SlotSignatures {
     pub(crate) fn on_header<V: Verifier>(
         &mut self,
         header: &Header,
+        liable: &RangeInclusive<Height>,
         context: &Context<'_, V>,
     ) -> Option<Evidence> {
         let Context {
@@ -33,7 +35,7 @@ impl SlotSignatures {
             now,
         } = *context;
         let slots = settings.proposer_slots()?;
-        // The ledger refuses evidence at a distant height, which would make the offender immune.
+        // The ledger refuses evidence at a distant height or in a later era, which would make the offender immune.
         let is_near = (1..=UNFINALIZED_COUNT_MAX).contains(&tree.depth(header.height));
         if !is_near
             || header.genesis != settings.genesis
@@ -47,6 +49,9 @@ impl SlotSignatures {
             Some(first) => Some(first.filter(|first| first.header != signed.header)?),
             None => None,
         };
+        if first.is_some_and(|first| first.height.min(signed.height) > *liable.end()) {
+            return None;
+        }
         let key = slot_proposer(slots, &settings.validators, header.time).key;
         let claim = SignatureClaim {
             key,

@@ -99,7 +99,7 @@ pub(crate) const METHODS: &[Method] = &[
         "Simulates a transaction on the last block, with the code that executes blocks.",
         &[required::<Hex<TransactionBody>>("body", "transaction body: canonical encoding in hex, not signed"),
           optional::<Signature>("signature", "signature by the sender of the text `simulate ID`; an sql action needs it, or the admin token")],
-        "{height, base_fee, receipt, failure}"),
+        "{height, base_fee, deposit, refund, receipt, failure}"),
     method::<TransactionStatus>("pyralog_transactionStatus", "Returns the status of a transaction.",
         &[required::<TransactionId>("transaction", TRANSACTION_ID)],
         "{status: pending | final | rejected | evicted | replaced | expired | unknown, …}"),

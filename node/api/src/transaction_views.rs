@@ -59,6 +59,10 @@ pub struct SimulationResult {
     pub height: Height,
     /// Base fee per byte and per compute unit.
     pub base_fee: Amount,
+    /// Deposits that the transaction would pay besides its fee.
+    pub deposit: Amount,
+    /// Deposits that it would get back.
+    pub refund: Amount,
     /// Receipt that the transaction would have.
     pub receipt: Receipt,
     /// Failure code, if the transaction would fail.

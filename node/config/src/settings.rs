@@ -320,8 +320,8 @@ settings! {
     /// Blocks that are not final yet.
     ledger: LedgerSettings {
         /// Memory for these blocks and their state changes. The node needs at least
-        /// 321MiB plus `block_bytes_max` of the genesis document, and about 5GiB where the
-        /// chain forks; it does not start with less. 0B selects that minimum.
+        /// 321MiB plus `block_bytes_max` of the genesis document, and about 5GiB
+        /// where the chain forks; it does not start with less. 0B selects that.
         memory_max: ByteCount = "0B",
             at_least(321 * MIB, "the largest blocks of the network do not fit")
                 .at_most(TIB, "no machine has the memory")

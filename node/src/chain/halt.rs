@@ -61,7 +61,7 @@ pub enum Halt {
     },
     /// The chain has reached rules that this release does not implement.
     #[error("upgrade needed from height {}: the network follows version {} of the rules, this node has them up to \
-         version {RULES_VERSION_MAX}; install a release that has them ({} or newer), and restart", .0.height, .0.rules_version, .0.release)]
+         version {RULES_VERSION_MAX}; install a release that has them ({} or newer), and restart. --skip-upgrade does not waive rules", .0.height, .0.rules_version, .0.release)]
     UnknownRules(Upgrade),
     /// A thread of the node panicked.
     #[error("the {thread} thread panicked; report the panic message above")]

@@ -259,6 +259,8 @@ pub(super) fn simulate(
     let simulation = trial.simulate(ViewReader(view), body);
     let simulation = simulation.map_err(|error| simulation_error(&error))?;
     Ok(SimulationResult {
+        deposit: simulation.deposit,
+        refund: simulation.refund,
         height,
         base_fee: simulation.base_fee,
         failure: failure_code(&simulation.receipt),

@@ -46,8 +46,9 @@ export function verifyBody({ header, transactions, evidence, parent_certificate,
   const matches =
     header.tx_root === merkleRoot(transactions.map(signedTransactionId).map(fromHex)) &&
     header.evidence_root === merkleRoot(evidence.map(t.Evidence.encode)) &&
-    header.attestations === (attestations ? toHex(hash("quorum link", t.QuorumLink.encode(attestations))) : ZERO_HASH) &&
-header.parent_certificate === (parent_certificate ? certificateHash(parent_certificate) : ZERO_HASH);
+    header.attestations ===
+      (attestations ? toHex(hash("quorum link", t.QuorumLink.encode(attestations))) : ZERO_HASH) &&
+    header.parent_certificate === (parent_certificate ? certificateHash(parent_certificate) : ZERO_HASH);
   ensure(matches, "body_mismatch", `the body of block ${header.height} does not match its header`);
 }
 
@@ -76,7 +77,7 @@ export function verifyCertificate(
         }
       : { ...certificate.quorum, kind: "precommit" as const };
   const value = blockId(header);
-  const isForHeader = signed.value === value && signed.height === height && header.seal === "empty";
+  const isForHeader = signed.value === value && signed.height === height && height > 0n && header.seal === "empty";
   ensure(isForHeader, "certificate_mismatch", `the certificate of height ${height} is for another block`);
   const isNamed = validatorsRoot(validators) === header.validators_root;
   ensure(isNamed, "validators_mismatch", `the validators are not those of height ${height}`);

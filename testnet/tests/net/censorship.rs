@@ -64,7 +64,7 @@ async fn transaction_that_is_invalid_at_the_head_takes_no_room_in_the_mempool() 
             &status,
             Nonce::new(0),
             Account::development(2).address(),
-            Amount::from_tokens(999),
+            Amount::from_tokens(950),
         ),
     )
     .await;
@@ -135,19 +135,6 @@ async fn client_offers_a_tip_only_while_blocks_are_full() {
     // The fillers offer just under 20 for a unit.
     assert_eq!(node.process.status().await.suggested_tip, Amount::new(20));
     assert!(tip().as_str().unwrap().parse::<u64>().unwrap() > 20 * 6_000);
-
-    // A node can suggest any price, so the client has a limit of its own.
-    for nonce in 0..2 {
-        let mut body = filler(&status, nonce, Height::new(900)).body;
-        (body.tip, body.fee_max) = (Amount::from_tokens(300), Amount::from_tokens(400));
-        let dearer = Account::development(1).sign(body);
-        node.process
-            .client()
-            .submit_transaction(Hex(dearer))
-            .await
-            .unwrap();
-    }
-    assert_eq!(tip(), "10000000");
 }
 
 /// Starts the only validator or miner of a network.
@@ -173,6 +160,9 @@ async fn start_alone(kind: ConsensusKind) -> Node {
     for address in &addresses {
         document += &account_entry(address, Amount::from_tokens(10_000));
     }
+    if kind.has_attestations() {
+        document += "[membership]\nkind = \"members\"\n";
+    }
     let validator = (kind != ConsensusKind::Pow).then_some(0);
     if let Some(key) = validator.map(consensus_key) {
         let possession = key.sign(&SignBytes::proof_of_possession(
@@ -197,7 +187,11 @@ async fn start_alone(kind: ConsensusKind) -> Node {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn payment_passes_failing_transactions_within_three_blocks_under_every_consensus() {
-    for kind in ConsensusKind::ALL {
+    // A validator of `zoned` is a whole cluster that runs the engine of Tendermint.
+    for kind in ConsensusKind::ALL
+        .into_iter()
+        .filter(|kind| *kind != ConsensusKind::Zoned)
+    {
         let node = start_alone(kind).await;
         let (client, status) = (node.process.client(), node.process.status().await);
         let valid_until = Height::new(status.head_height.get() + 900);

@@ -6,7 +6,7 @@ use pyralog_genesis::document::account_entry;
 use pyralog_primitives::{Amount, WorkNonce};
 use pyralog_testnet::{Account, eventually, with_test_timeout};
 
-use crate::membership::{Node, genesis_document, gentx, pass_proposals};
+use crate::membership::{Node, address, genesis_document, gentx, pass_proposals};
 use crate::nets::TestNet;
 use crate::payments::pay;
 use crate::shared::{connect, query, wait_for_rows};
@@ -234,8 +234,20 @@ async fn attesting_validator_needs_its_guard_and_an_absent_one_is_jailed() {
     let mut node = Node::start(&document, Some(0), &[], &[]).await;
     node.wait_for_status(3, "status jailed").await;
     node.process.kill();
-    node.cli("validator guard export validator history.json");
-    std::fs::remove_dir_all(node.sandbox.home().join("guard")).unwrap();
+    let flag = format!("--fallback-checkpoint={}", "00".repeat(32));
+    assert!(
+        node.command
+            .clone()
+            .arg(flag)
+            .run()
+            .await
+            .stderr
+            .contains("has no fallback")
+    );
+    // A development network keeps its guards with its chain.
+    let file = format!("{} history.json --home home/dev-stake", address(0));
+    node.cli(&format!("validator guard export {file}"));
+    std::fs::remove_dir_all(node.sandbox.home().join("dev-stake/guard")).unwrap();
     let refused = node.command.run().await;
     assert!(
         refused.stderr.contains("signing guard has no record"),
@@ -243,7 +255,7 @@ async fn attesting_validator_needs_its_guard_and_an_absent_one_is_jailed() {
         refused.stderr
     );
     assert!(
-        node.cli("validator guard import validator history.json")
+        node.cli(&format!("validator guard import {file}"))
             .contains("attested up to")
     );
     node.restart(&[]).await;

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use crate::malicious_proxy::MaliciousProxy;
 use crate::membership::{Node, address, consensus_key, genesis_document};
 
-/// The network unbonds in ten seconds, which a slow machine would exceed between two commands.
+/// Options that a slow machine does not exceed between two commands.
 const TRUST: &str = "--genesis net.toml --trusting-period 1h --max-age 1h";
 
 /// Process of `pyralog light serve`.
@@ -231,6 +231,7 @@ async fn detect_attacks_and_slash(engine: ConsensusKind) {
     // On a slow machine, no evidence may expire, and no validator may be jailed for its late start.
     let document = genesis_document(engine)
         .replace(" = 150\n", " = 100000\n")
+        .replace("unbonding_time = \"10s\"", "unbonding_time = \"2h\"")
         .replace(
             "downtime_window_blocks = 50\n",
             "downtime_window_blocks = 10000\n",

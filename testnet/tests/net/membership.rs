@@ -329,8 +329,8 @@ pub(crate) async fn pass_proposals(node: &Node, first: usize, contents: &[&str])
 }
 
 async fn change_parameters(node: &Node) {
-    let put = format!("tx put test key {} --from dev-5 --wait", "x".repeat(2_000));
-    node.cli(&put);
+    let cheap = "tx transfer dev-6 1 --fee-max 0.002 --from dev-5 --wait";
+    node.cli(cheap);
     node.assert_fails(
         "gov propose set quorum 95% --title test --from dev-5",
         "from 1% to 90%",
@@ -339,13 +339,10 @@ async fn change_parameters(node: &Node) {
     pass_proposals(
         node,
         1,
-        &[
-            "set transaction_bytes_max 1KiB",
-            "set downtime_missed_max 100%",
-        ],
+        &["set base_fee_min 900", "set downtime_missed_max 100%"],
     )
     .await;
-    node.assert_fails(&put, "too large");
+    node.assert_fails(cheap, "fee");
 }
 
 async fn double_sign(document: &str, nodes: &[Node]) {
@@ -522,8 +519,8 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
         "executed,3"
     );
     assert_eq!(
-        query("SELECT value FROM chain.parameters WHERE name = 'transaction_bytes_max'"),
-        "1KiB"
+        query("SELECT value FROM chain.parameters WHERE name = 'base_fee_min'"),
+        "900"
     );
     assert_eq!(query("SELECT count(*) FROM chain.unbondings"), "0");
     assert_eq!(query("SELECT count(*) FROM chain.delegations"), "6");

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use jsonrpsee::http_client::HttpClient;
 use pyralog_api::{Hex, PyralogClient, RpcError, TransactionStatus};
+use pyralog_chain::ChainConfig;
+use pyralog_chain::membership::Economy;
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::{ConsensusKind, Genesis, GenesisValidator};
@@ -40,6 +42,7 @@ struct Users {
     scanned_count: u64,
     key: Arc<CircuitKey>,
     genesis: GenesisHash,
+    deposit: Amount,
     rng: ChaCha8Rng,
 }
 
@@ -64,7 +67,7 @@ impl Users {
             sender,
             kind,
             fee: FEE,
-            deposit: Amount::ZERO,
+            deposit: self.deposit,
             to,
             amount,
         };
@@ -153,7 +156,7 @@ async fn commit(net: &Net, proofs: Vec<tokio::task::JoinHandle<(TransactionBody,
     }
 }
 
-/// Returns the sum of all balances, of the pool and of the burned fees.
+/// Returns the sum of all balances, of the pool, of the deposits and of the burned fees.
 async fn supply(client: &HttpClient, genesis: &Genesis) -> Amount {
     let validators = genesis.validators().iter().map(GenesisValidator::address);
     let addresses: BTreeSet<_> = genesis
@@ -166,10 +169,11 @@ async fn supply(client: &HttpClient, genesis: &Genesis) -> Amount {
         .into_iter()
         .map(|address| StateKey::Account { address });
     let (height, mut amounts) = (client.node_status().await.unwrap().height, Vec::new());
-    for key in accounts.chain([StateKey::Chain, StateKey::ShieldedPool]) {
+    for key in accounts.chain([StateKey::Chain, StateKey::Economy, StateKey::ShieldedPool]) {
         let value = client.state(key.clone(), Some(height)).await.unwrap().value;
         amounts.extend(value.map(|value| match key {
             StateKey::Chain => ChainState::decode(&value).unwrap().burned,
+            StateKey::Economy => Economy::decode(&value).unwrap().deposits,
             StateKey::ShieldedPool => ShieldedPool::decode(&value).unwrap().balance,
             _ => AccountState::decode(&value).unwrap().balance,
         }));
@@ -191,6 +195,7 @@ async fn private_transfers_conserve_the_supply_while_a_validator_crashes() {
         scanned_count: 0,
         key: Arc::new(unsafe_setup(DevCircuit::Transfer).unwrap()),
         genesis: genesis.hash(),
+        deposit: ChainConfig::of(&genesis).shielded_deposit(),
         rng: ChaCha8Rng::seed_from_u64(1),
     };
 

@@ -9,10 +9,11 @@ use crate::membership::Node;
 
 /// Schedules an upgrade at least this many blocks ahead, and returns its height.
 async fn schedule(node: &Node, proposal: &mut u32, version: u32, mut distance: u64) -> u64 {
+    let release = if version > 2 { "99.0.0" } else { "0.0.1" };
     loop {
         let height = node.process.status().await.head_height.get() + distance;
         distance += 30;
-        if !node.try_cli(&format!("gov propose upgrade 0.0.1 {height} --rules {version} --title test --from dev-0 --wait")).status.success() { continue; }
+        if !node.try_cli(&format!("gov propose upgrade {release} {height} --rules {version} --title test --from dev-0 --wait")).status.success() { continue; }
         *proposal += 1;
         for operator in 0..3 {
             node.cli(&format!("gov vote {proposal} yes --from dev-{operator}"));
@@ -75,6 +76,10 @@ async fn cross_and_stop(consensus: &str, distance: u64) {
         .unwrap();
     assert!(last.certificate.is_direct());
 
+    nodes[0].assert_fails(
+        "gov propose upgrade 0.0.1 9999 --rules 3 --title test --from dev-0",
+        "lacks version 3",
+    );
     let height = schedule(&nodes[0], &mut proposal, 3, distance).await;
     // The first node to stop has the last block. The others may lack it until the restart.
     let stopped = eventually("a node stops", async || {

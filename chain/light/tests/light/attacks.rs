@@ -52,7 +52,9 @@ fn count_valid(reports: &[Action], chain: &Chain) -> (usize, usize) {
         Action::ReportLightClientAttack { evidence }
             if evidence.canonical == chain.block(evidence.canonical.height.get()).header =>
         {
-            evidence.verify(GENESIS, FinalityRule::Supermajority).ok()
+            evidence
+                .verify(GENESIS, FinalityRule::Supermajority, Height::new(u64::MAX))
+                .ok()
         }
         _ => None,
     });

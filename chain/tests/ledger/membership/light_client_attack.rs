@@ -12,6 +12,7 @@ use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::light_client_attack::LightClientAttack;
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::receipt::Outcome;
+use pyralog_primitives::validator_set_proof::verify_certificate;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{Height, Round, StateRoot, TimestampMs};
 
@@ -186,10 +187,36 @@ fn certificate_of_a_discarded_round_is_no_evidence() {
     };
     let is_evidence = |set: &ValidatorSet, canonical| {
         certified(&invalid, set, canonical)
-            .verify(network.hash(), FinalityRule::Supermajority)
+            .verify(network.hash(), FinalityRule::Supermajority, Height::new(9))
             .is_ok()
     };
     assert!(!is_evidence(network.current_set(), &recovered));
     assert!(is_evidence(network.current_set(), &headers[2]));
     assert!(is_evidence(&set_of(&[(ATTACKER, 1)]), &recovered));
+}
+
+#[test]
+fn header_beyond_the_chain_is_slashed_and_one_before_it_does_not_verify() {
+    let (mut network, headers) = network();
+    let set = set_of(&[(ATTACKER, 1)]);
+    let [before, beyond] = [0, 1_000_000_000].map(|height| {
+        let forged = Header {
+            height: Height::new(height),
+            time: TimestampMs::new(u64::MAX),
+            ..headers[4].clone()
+        };
+        certified(&forged, &set, &headers[4])
+    });
+    assert!(
+        verify_certificate(
+            network.hash(),
+            FinalityRule::Supermajority,
+            &before.forged,
+            &before.certificate,
+            &set
+        )
+        .is_err()
+    );
+    assert_eq!(report(&mut network, beyond), None);
+    assert_eq!(network.stake(ATTACKER), 0);
 }

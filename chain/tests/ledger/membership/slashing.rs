@@ -322,7 +322,8 @@ fn blocks_record_a_bounded_number_of_offences_of_a_validator() {
     let mut recorded = Vec::new();
     for _ in 0..6 {
         network.evidence = evidence.clone();
-        recorded.extend(network.run_block().block.evidence.iter().copied());
+        let proposal = network.propose();
+        recorded.extend(network.commit(&proposal).block.evidence.iter().copied());
     }
     assert_eq!(recorded.len(), 64);
     // Others are not immune, and a report pays for a further one.

@@ -149,7 +149,7 @@ pub(super) fn report(
         let validators = match &action {
             Action::ReportEvidence { evidence } => vec![evidence.accused()],
             Action::ReportLightClientAttack { evidence } => evidence
-                .verify(status.genesis, FinalityRule::Majority)
+                .verify(status.genesis, FinalityRule::Majority, status.height)
                 .iter()
                 .flatten()
                 .map(PublicKey::address)

@@ -11,7 +11,7 @@ use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
 use pyralog_primitives::codec::List;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::Evidence;
-use pyralog_primitives::{DurationMs, Epoch, Era, Height, TimestampMs};
+use pyralog_primitives::{BlockId, DurationMs, Epoch, Era, Hash, Height, TimestampMs};
 
 use crate::fixtures::{GENESIS, HashVerifier, Random, START, block, key, sign, validators};
 use crate::network::{Fault, Network};
@@ -393,40 +393,82 @@ fn node_that_restarts_during_a_fallback_waits_the_whole_delay_for_honest_peers()
     assert!(network.chain(2).len() + 2 >= network.chain(1).len());
 }
 
+/// The ledger would refuse the evidence of the first two conflicts: their heights are distant, or not in this era.
 #[test]
-fn distant_attestations_in_a_stall_make_no_validator_immune() {
-    let consensus = fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]);
+fn decoy_attestations_make_no_validator_immune() {
+    for decoy in [0, 60, 1_000_000] {
+        let consensus = fast(ConsensusKind::PosPowFallback, &[("confirmations", 6)]);
+        let mut network = Network::new(consensus, &[1; 4], 0, 0);
+        network.faults.push((0..u64::MAX, Fault::Down(0b1101)));
+        network.run_until(30_000);
+        let epoch = consensus
+            .slots()
+            .unwrap()
+            .epoch_at(TimestampMs::new(START.get() + 30_000));
+        let real = network.chain(1).len() as u64 + 1;
+        let mut number = 0;
+        let reported = [decoy, decoy, real, real].map(|height| {
+            number += 1;
+            let block = BlockId::new(Hash::new([number; Hash::BYTES]));
+            let link = Link {
+                era: Era::new(0),
+                source: EpochCheckpoint::ERA_START,
+                target: EpochCheckpoint {
+                    epoch,
+                    height: Height::new(height),
+                    block,
+                },
+            };
+            let attestation = Attestation {
+                link,
+                validator: key(0).address(),
+                signature: sign(key(0), &link.sign_bytes(GENESIS)),
+            };
+            reported_height(
+                &mut network,
+                Message::Attestations(List::new(vec![attestation]).unwrap()),
+            )
+        });
+        assert!(
+            reported.into_iter().flatten().eq([real]),
+            "{decoy}: {reported:?}"
+        );
+    }
+}
+
+#[test]
+fn decoy_headers_make_no_proposer_immune() {
+    let consensus = fast(ConsensusKind::Pos, &[]);
     let mut network = Network::new(consensus, &[1; 4], 0, 0);
-    network.faults.push((0..u64::MAX, Fault::Down(0b1101)));
-    network.run_until(30_000);
-    let epoch = consensus
-        .slots()
-        .unwrap()
-        .epoch_at(TimestampMs::new(START.get() + 30_000));
-    let near = network.chain(1).len() as u64;
-    let reported = [1_000_000, 1_000_001, near, near + 1].map(|height| {
-        let link = Link {
-            era: Era::new(0),
-            source: EpochCheckpoint::ERA_START,
-            target: EpochCheckpoint {
-                epoch,
-                height: Height::new(height),
-                ..EpochCheckpoint::ERA_START
+    network.run_until(5_000);
+    network.faults.push((5_000..u64::MAX, Fault::Down(0b1101)));
+    network.run_until(20_000);
+    let mut parent = network.chain(1).last().unwrap().0.header.clone();
+    parent.time = TimestampMs::new(START.get() + 6_000);
+    let real = slot_header(&network, consensus.slots().unwrap(), &parent);
+    let reported = [60, 61, 0].map(|ahead| {
+        let mut head = Box::new(real.clone());
+        head.height = Height::new(real.height.get() + ahead);
+        head.seal = Seal::Slot(sign(key(0), &head.slot_sign_bytes()));
+        reported_height(
+            &mut network,
+            Message::Status {
+                final_height: Height::new(0),
+                head,
+                justified: None,
             },
-        };
-        let attestation = Attestation {
-            link,
-            validator: key(0).address(),
-            signature: sign(key(0), &link.sign_bytes(GENESIS)),
-        };
-        let message = Message::Attestations(List::new(vec![attestation]).unwrap());
-        network
-            .effects_of(1, Input::Message(0, message))
-            .into_iter()
-            .find_map(|effect| match effect {
-                Effect::Report(evidence) => Some(evidence.offence().height.get()),
-                _ => None,
-            })
+        )
     });
-    assert_eq!(reported, [None, None, None, Some(near)]);
+    assert_eq!(reported, [None, None, Some(real.height.get())]);
+}
+
+/// Returns the height of the offence that process 1 reports after a message.
+fn reported_height(network: &mut Network, message: Message) -> Option<u64> {
+    network
+        .effects_of(1, Input::Message(0, message))
+        .into_iter()
+        .find_map(|effect| match effect {
+            Effect::Report(evidence) => Some(evidence.offence().height.get()),
+            _ => None,
+        })
 }

@@ -127,7 +127,7 @@ fn message_encoding_is_fixed() {
     let hash = hasher.finalize().to_hex();
     assert_eq!(
         hash.as_str(),
-        "ba922844bd52d4dffdb257665699e26a13df73e2d53e2a4a25d23e66501dc0a0"
+        "2ca42c774554f5032a2ce3782436a7a96c4e51f08fd01ee740fa146aea51505a"
     );
 }
 

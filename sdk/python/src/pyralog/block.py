@@ -83,9 +83,8 @@ def verify_certificate(
             "unsupported_certificate",
             "this library does not verify proof of work or proof of stake; use `pyralog light`",
         )
-    ensure(
-        signed == (height, value) and header["seal"] == "empty", "certificate_mismatch", f"the certificate of height {height} is for another block"
-    )
+    is_for_header = signed == (height, value) and height > 0 and header["seal"] == "empty"
+    ensure(is_for_header, "certificate_mismatch", f"the certificate of height {height} is for another block")
     is_named = validators_root(validators) == header["validators_root"]
     ensure(is_named, "validators_mismatch", f"the validators are not those of height {height}")
 

@@ -2525,6 +2525,10 @@ export type SimulationResult = {
     height: Height,
     /** Base fee per byte and per compute unit. */
     base_fee: Amount,
+    /** Deposits that the transaction would pay besides its fee. */
+    deposit: Amount,
+    /** Deposits that it would get back. */
+    refund: Amount,
     /** Receipt that the transaction would have. */
     receipt: Receipt,
     /** Failure code, if the transaction would fail. */
@@ -2533,6 +2537,8 @@ export type SimulationResult = {
 export const SimulationResult: c.Codec<SimulationResult> = c.struct({
     "height": Height,
     "base_fee": Amount,
+    "deposit": Amount,
+    "refund": Amount,
     "receipt": Receipt,
     "failure": c.option(c.string),
 });

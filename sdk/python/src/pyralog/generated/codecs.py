@@ -1017,6 +1017,8 @@ ShieldedActionsView: c.Codec[t.ShieldedActionsView] = c.struct({
 SimulationResult: c.Codec[t.SimulationResult] = c.struct({
     "height": Height,
     "base_fee": Amount,
+    "deposit": Amount,
+    "refund": Amount,
     "receipt": Receipt,
     "failure": c.option(c.string),
 })

@@ -2145,6 +2145,8 @@ class SimulationResult(TypedDict):
 
     height: Height
     base_fee: Amount
+    deposit: Amount
+    refund: Amount
     receipt: Receipt
     failure: str | None
 

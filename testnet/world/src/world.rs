@@ -603,6 +603,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.send(who, Recipients::Peer(to), &blocks.respond(request).into())?;
             }
             Command::Report { peer, .. } if self.is_faulty(peer.get().address()) => {}
+            // The faulty node replays the requests of others, and then mistakes the responses for those to its own.
+            Command::Report { .. } if self.is_faulty(self.nodes[who].peer().get().address()) => {}
             Command::Report { peer, violation } => {
                 return Err(surprise(format!("it reported peer {peer}: {violation}")));
             }

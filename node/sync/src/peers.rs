@@ -13,7 +13,7 @@ const PEER_COUNT_MAX: usize = 1024;
 /// Retry delay for a peer that did not respond. Too low: a malicious peer delays a syncing
 /// node. Too high: a peer that was only slow is not used.
 pub(crate) const RETRY_DELAY_MICROS: u64 = 10_000_000;
-/// Retry delay after a `Busy` response.
+/// Retry delay after a `Busy` response, or a skipped request.
 pub(crate) const BUSY_RETRY_DELAY_MICROS: u64 = 1_000_000;
 /// Maximum number of consecutive failures after which the claimed height of a peer still
 /// counts. Too low: one late response makes a node report that it is up to date. Too high:

@@ -88,6 +88,8 @@ struct Request {
     from: Height,
     count: u64,
     state: RequestState,
+    /// Set if the peer has responded to a later request.
+    is_overtaken: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -243,6 +245,7 @@ impl<T> BlockSync<T> {
                 from,
                 count,
                 state: RequestState::Open { deadline },
+                is_overtaken: false,
             },
         );
         for height in heights(from, count) {
@@ -323,12 +326,18 @@ impl<T> BlockSync<T> {
     /// Marks timed-out requests as late. Their blocks are missing again.
     pub fn expire(&mut self, now: Tick) {
         let is_over = |request: &&Request| request.deadline().is_some_and(|at| at <= now);
-        let silent = self.requests.values().filter(is_over);
-        let mut silent: Vec<PeerId> = silent.map(|request| request.peer).collect();
-        silent.sort_unstable();
-        silent.dedup();
-        for peer in silent {
-            self.peers.on_failure(peer, now, RETRY_DELAY_MICROS);
+        let mut delays = BTreeMap::new();
+        for request in self.requests.values().filter(is_over) {
+            // A peer that has skipped a request is not silent.
+            let delay = if request.is_overtaken {
+                BUSY_RETRY_DELAY_MICROS
+            } else {
+                RETRY_DELAY_MICROS
+            };
+            delays.entry(request.peer).or_insert(delay);
+        }
+        for (peer, delay) in delays {
+            self.peers.on_failure(peer, now, delay);
             self.mark_late(peer);
         }
     }
@@ -398,11 +407,16 @@ impl<T> BlockSync<T> {
         Some((from, BlockCount::new(count)))
     }
 
-    /// Restarts the timeouts of the other requests to a peer that has responded.
+    /// Restarts the timeouts of the requests that have waited behind a response. Earlier ones keep
+    /// theirs, or a peer could withhold the next block for as long as it sends later ones.
     fn restart_timeouts(&mut self, peer: PeerId, answered: RequestId, now: Tick) {
         let mut from = now;
         for (id, request) in &mut self.requests {
-            if request.peer == peer && *id != answered && request.deadline().is_some() {
+            if request.peer != peer || request.deadline().is_none() {
+                continue;
+            }
+            request.is_overtaken |= *id < answered;
+            if *id > answered {
                 from = timeout_after(from);
                 request.state = RequestState::Open { deadline: from };
             }

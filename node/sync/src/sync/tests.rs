@@ -484,6 +484,35 @@ fn busy_peer_gets_a_request_after_a_second_and_others_at_once() {
 }
 
 #[test]
+fn responses_to_later_requests_do_not_postpone_the_timeout_of_the_next_block() {
+    let mut sync = BlockSync::<Block>::new(RequestId::new(0));
+    let (withholding, honest) = (peer_id(0), peer_id(1));
+    sync.on_connected(withholding);
+    sync.on_status(withholding, Height::FIRST);
+    assert_eq!(sync.poll_requests(Tick::new(0)).len(), 1);
+
+    // The peer sends each new block at once, but never the first.
+    for height in 2..=4 {
+        let now = Tick::new(height * RESPONSE_TIMEOUT_MICROS / 5);
+        let height = Height::new(height);
+        sync.on_status(withholding, height);
+        let request = sync.poll_requests(now)[0].request;
+        let bytes = ByteCount::new(100);
+        sync.on_blocks(withholding, request, bytes, now).unwrap();
+        let block = (height, bytes, (height.get(), true));
+        sync.on_verified(request, vec![block], false, now);
+    }
+
+    sync.on_connected(honest);
+    sync.on_status(honest, Height::new(4));
+    let now = Tick::new(RESPONSE_TIMEOUT_MICROS);
+    sync.expire(now);
+    let requests = sync.poll_requests(now);
+    let requests: Vec<_> = requests.iter().map(|get| (get.to, get.from)).collect();
+    assert_eq!(requests, [(honest, Height::FIRST)]);
+}
+
+#[test]
 fn honest_peers_share_the_requests_without_overlap() {
     let mut world = World::new(1, &[Kind::Honest; 4]);
     let tick = world.tick();

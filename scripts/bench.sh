@@ -12,9 +12,6 @@ scripts/cargo bench --locked --workspace --bench ratios --no-run
 printf '\n== Measuring (a quarter of an hour, and 6 GB of memory for the longest proofs; close other programs)\n'
 PYRALOG_BENCH_ROWS=$rows scripts/cargo bench --locked --workspace --bench ratios --quiet
 
-printf '\n== Comparing our STARKs with Plonky3 (the first build takes a minute or two)\n'
-(cd zk/plonky3 && PYRALOG_BENCH_ROWS=$rows ../../scripts/cargo run --locked --release --quiet)
-
 {
   printf '| what | ours | reference | ratio | range | floor | goal |\n'
   printf '|---|---|---|---|---|---|---|\n'

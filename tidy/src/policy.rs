@@ -94,7 +94,6 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("primitives/lock", Lock, &[]),
     ("genesis", Genesis, &[Primitives]),
     ("zk", Zk, &[Primitives]),
-    ("zk/plonky3", TestSupport, &[Zk, TestSupport]),
     ("zk/*", Zk, &[Primitives, Zk]),
     ("consensus", Consensus, &[Primitives]),
     ("consensus/disk", Disk, &[Primitives]),

@@ -13,7 +13,7 @@ use std::cell::OnceCell;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use pyralog_wire::{Authentication, Limits, Settings, serve};
+use pyralog_pgwire::{Authentication, Limits, Settings, serve};
 use tokio::io::{AsyncWriteExt as _, copy, sink};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};

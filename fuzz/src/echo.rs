@@ -10,14 +10,14 @@
 
 use std::borrow::Cow;
 
-use pyralog_sql::Datum;
-use pyralog_wire::session::{
+use pyralog_pgwire::session::{
     Batch, Column, CommandTag, Execution, Login, Prepared, TransactionStatus,
 };
-use pyralog_wire::{
+use pyralog_pgwire::{
     Backend, CopyFormat, CsvFormat, Interrupt, Oid, ScramVerifier, Session, SqlError, TextFormat,
     TypeInfo,
 };
+use pyralog_sql::Datum;
 
 /// Maximum number of copied rows that a session remembers.
 const ROW_COUNT_MAX: usize = 100;

@@ -1,5 +1,6 @@
 //! Values of SQL types as text and as cells, and the commands that contain them.
 
+use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SchemaHash, SecretSeed, TransactionNumber};
@@ -8,7 +9,6 @@ use pyralog_sql::command::{
     ReadVersion, SessionId, Write, find_conflict,
 };
 use pyralog_sql::{decode_cell, encode_cell};
-use pyralog_wire::{Oid, TypeInfo};
 
 use crate::partition::Partition;
 

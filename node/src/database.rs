@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_config::{DatabaseAuth, DatabaseSettings};
+use pyralog_pgwire::{Authentication, Limits, Settings, Tls};
 use pyralog_session::{Database, PasswordError, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_store::Options;
-use pyralog_wire::{Authentication, Limits, Settings, Tls};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -167,7 +167,7 @@ impl SqlServer {
                     "no chain tables: rename your schema and restart the node"
                 );
             }
-            pyralog_wire::serve(self.listener, self.database, self.access, stopped).await;
+            pyralog_pgwire::serve(self.listener, self.database, self.access, stopped).await;
         };
         // A panic was reported by its thread.
         let _ = self.runtime.spawn(server).await;

@@ -167,7 +167,7 @@ pub enum NodeError {
     DatabaseTls(SocketAddr),
     /// The certificate of the SQL database is invalid.
     #[error("database.tls_cert: {0}")]
-    DatabaseCertificate(#[from] pyralog_wire::TlsError),
+    DatabaseCertificate(#[from] pyralog_pgwire::TlsError),
     /// Only one of the certificate and its key is set.
     #[error("database.tls_cert and database.tls_key must be set together")]
     HalfOfDatabaseTls,

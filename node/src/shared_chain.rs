@@ -13,6 +13,7 @@ use pyralog_chain::membership::ValidatorState;
 use pyralog_chain::mempool::{Rejection, Source};
 use pyralog_chain::{ActionError, transaction_compute};
 use pyralog_genesis::MembershipKind;
+use pyralog_pgwire::Interrupt;
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -27,7 +28,6 @@ use pyralog_session::{SharedChain, Submitted};
 use pyralog_sql::query::StorageError;
 use pyralog_sql::{SqlError, SqlState, shared};
 use pyralog_store::Store;
-use pyralog_wire::Interrupt;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 

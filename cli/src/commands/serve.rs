@@ -9,12 +9,12 @@ use futures::FutureExt as _;
 use pyralog_anchor::AnchorSettings;
 use pyralog_console::{Console, genesis};
 use pyralog_genesis::Genesis;
+use pyralog_pgwire::Settings;
 use pyralog_primitives::{Address, SecretKey};
 use pyralog_server::{Access, AccessOptions, LeaderTask, Member, MemberDir, load_keeper_key};
 use pyralog_session::{Database, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_store::Options;
-use pyralog_wire::Settings;
 use tokio::net::TcpListener;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -73,7 +73,7 @@ pub(super) fn run(args: &ServeDatabase, context: &Context<'_>) -> Result<(), Cli
             }
             let stop = stop_signal()?;
             print_ready(&listener, console)?;
-            pyralog_wire::serve(listener, database, settings, stop).await;
+            pyralog_pgwire::serve(listener, database, settings, stop).await;
             // It keeps the database open.
             background.shutdown().await;
             Ok(())

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _};
 
 use pyralog_console::Console;
-use pyralog_wire::{Oid, write_json_value};
+use pyralog_pgwire::{Oid, write_json_value};
 
 use super::client::{Column, Results, Row, ServerMessage};
 use super::report::notice_text;

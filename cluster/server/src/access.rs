@@ -5,8 +5,8 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use pyralog_pgwire::{Authentication, Settings, Tls, TlsError};
 use pyralog_session::{Database, PasswordError};
-use pyralog_wire::{Authentication, Settings, Tls, TlsError};
 use zeroize::Zeroizing;
 
 /// Options for client authentication and TLS.

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_obelisk::WorkerId;
+use pyralog_pgwire::Settings;
 use pyralog_pyramid::ClusterId;
 use pyralog_raft::{Group, MembershipError, Role, StartError};
 use pyralog_session::{Database, Gateway, ROWS, WeakDatabase};
 use pyralog_sql::catalog::Name;
-use pyralog_wire::Settings;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -267,7 +267,7 @@ async fn serve_clients<E>(
         never = refused => match never {},
         () = &mut ended => return Ok(()),
     };
-    pyralog_wire::serve(listener, database, settings, ended).await;
+    pyralog_pgwire::serve(listener, database, settings, ended).await;
     Ok(())
 }
 

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicI32, Ordering};
 
 use futures::future::join_all;
 use pyralog_measure::{Clock, Comparison, compare_by};
+use pyralog_pgwire::session::{Execution, Login};
+use pyralog_pgwire::{Authentication, Backend, Interrupt, Session, Settings, serve};
 use pyralog_primitives::codec::{Bytes, List, Version};
 use pyralog_primitives::{Hash, LeafCount, TimestampMs};
 use pyralog_pyramid::{PartitionId, PartitionSnapshot, Pyramid, insert_schema};
@@ -18,8 +20,6 @@ use pyralog_sql::command::{
 };
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, Text};
 use pyralog_store::Options;
-use pyralog_wire::session::{Execution, Login};
-use pyralog_wire::{Authentication, Backend, Interrupt, Session, Settings, serve};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;

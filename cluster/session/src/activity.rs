@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use pyralog_pgwire::Interrupt;
 use pyralog_sql::ConnectedClient;
 use pyralog_sql::catalog::ObjectId;
-use pyralog_wire::Interrupt;
 
 /// Clients of a database by their process ids.
 #[derive(Debug, Default)]

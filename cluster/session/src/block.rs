@@ -3,9 +3,9 @@
 use std::future::Future;
 use std::pin::Pin;
 
+use pyralog_pgwire::SqlError;
+use pyralog_pgwire::session::Execution;
 use pyralog_sql::{Datum, DoBlock, DoStatement, Syntax};
-use pyralog_wire::SqlError;
-use pyralog_wire::session::Execution;
 
 use crate::session::ClientSession;
 

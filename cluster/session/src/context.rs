@@ -7,13 +7,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use pyralog_catalog::SystemTables;
+use pyralog_pgwire::{Interrupt, ScramVerifier};
 use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, Sequence};
 use pyralog_sql::{
     ConnectedClient, Datum, Environment, LockStrength, LockWait, Session as _, SqlError, SqlState,
     SystemCatalog, SystemRelation, Text, TimeZone, Timestamp, TransactionModes,
 };
-use pyralog_wire::{Interrupt, ScramVerifier};
 use tokio::task::block_in_place;
 
 use crate::changes;
@@ -45,7 +45,7 @@ pub(crate) struct Client {
 
 impl Client {
     /// Converts the error of a statement. If it was canceled, names the cause: cancel request, timeout or shutdown.
-    pub(crate) fn convert_error(&self, error: SqlError) -> pyralog_wire::SqlError {
+    pub(crate) fn convert_error(&self, error: SqlError) -> pyralog_pgwire::SqlError {
         let cause = self.interrupt.check().err();
         let cause = cause.filter(|_| error.state() == SqlState::QUERY_CANCELED);
         cause.unwrap_or_else(|| error.into())

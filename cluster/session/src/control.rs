@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
+use pyralog_pgwire::{Oid, Session as _, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
 use pyralog_sql::definition::discard_temporary;
 use pyralog_sql::query::{EmptyStorage, datum_bytes};
@@ -11,8 +13,6 @@ use pyralog_sql::{
     CursorMove, Datum, DiscardTarget, SessionCommand, Syntax, Text, TransactionModes,
     parse_statements,
 };
-use pyralog_wire::session::{Column, CommandTag, Execution, SessionEvent};
-use pyralog_wire::{Oid, Session as _, SqlError, TypeInfo};
 
 use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows};

@@ -1,7 +1,7 @@
 //! Options of `COPY`.
 
+use pyralog_pgwire::{CopyFormat, CsvFormat, SqlError, TextFormat};
 use pyralog_sql::CopyCommand;
-use pyralog_wire::{CopyFormat, CsvFormat, SqlError, TextFormat};
 
 /// Options that only one format has, or none here.
 const UNSUPPORTED: [&str; 3] = ["force_quote", "force_not_null", "force_null"];

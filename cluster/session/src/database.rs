@@ -10,6 +10,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures::executor::block_on;
 use pyralog_obelisk::{BatchSize, ClockError, IssueError, Obelisk, SystemClock, WorkerId};
+use pyralog_pgwire::session::Login;
+use pyralog_pgwire::{Backend, Interrupt, ScramVerifier};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Version;
 use pyralog_primitives::tree_head::{SignedTreeHead, TreeHead};
@@ -30,8 +32,6 @@ use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_sql::{SqlError, SqlState, Timestamp};
 use pyralog_store::{Options, StoreStopped};
-use pyralog_wire::session::Login;
-use pyralog_wire::{Backend, Interrupt, ScramVerifier};
 use tokio::task::block_in_place;
 use tracing::warn;
 
@@ -807,7 +807,7 @@ impl Backend for Database {
     async fn find_verifier(
         &self,
         user: &str,
-    ) -> Result<Option<ScramVerifier>, pyralog_wire::SqlError> {
+    ) -> Result<Option<ScramVerifier>, pyralog_pgwire::SqlError> {
         self.wait_for_read().await?;
         self.find_password(user)
     }
@@ -816,7 +816,7 @@ impl Backend for Database {
         &self,
         login: Login,
         interrupt: Interrupt,
-    ) -> Result<ClientSession, pyralog_wire::SqlError> {
+    ) -> Result<ClientSession, pyralog_pgwire::SqlError> {
         self.wait_for_read().await?;
         let snapshot = self.snapshot()?;
         let role = self.login_role(&login, &snapshot.catalog)?;
@@ -834,7 +834,7 @@ impl Backend for Database {
             }
             let message = format!("database \"{}\" does not exist", login.database);
             let hint = format!("The database is called \"{}\".", self.0.origin.database);
-            return Err(pyralog_wire::SqlError::fatal("3D000", message).with_hint(hint));
+            return Err(pyralog_pgwire::SqlError::fatal("3D000", message).with_hint(hint));
         }
         self.check_connection(role, &snapshot.catalog)?;
         ClientSession::new(self.clone(), &login, (role, &snapshot.catalog), interrupt)

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::future::BoxFuture;
+use pyralog_pgwire::SqlError;
+use pyralog_pgwire::session::SessionEvent;
 use pyralog_primitives::LeafCount;
 use pyralog_query::{Distribution, QueryWorkers, TaskCounts};
 use pyralog_sql::columnar::Relation;
-use pyralog_wire::SqlError;
-use pyralog_wire::session::SessionEvent;
 
 use crate::database::{Database, Snapshot};
 use crate::session::ClientSession;

@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
+use pyralog_pgwire::SqlError;
 use pyralog_query::{Failure, Rows, estimate_read_rows};
 use pyralog_sql::columnar::ColumnarQuery;
 use pyralog_sql::query::{Limits, Portal};
 use pyralog_sql::{Datum, IsolationLevel, SqlState, SqlType, StatementKind, Syntax};
-use pyralog_wire::SqlError;
 use tokio::task::block_in_place;
 
 use crate::cursor::OpenQuery;

@@ -3,7 +3,7 @@
 //! A [`Database`] connects the parts of a cluster:
 //!
 //! ```text
-//! pyralog_wire::serve ─▶ ClientSession ─▶ pyralog_sql       statements, on a snapshot
+//! pyralog_pgwire::serve ─▶ ClientSession ─▶ pyralog_sql       statements, on a snapshot
 //!                              ├────────▶ LeaderService     locks and sequences; in a cluster, on the leader
 //!                              ├────────▶ Pyramid::commit   changes, if their conditions hold
 //!                              └────────▶ Obelisk           ids of transactions and rows

@@ -5,12 +5,12 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use pyralog_sql::Timestamp;
-use pyralog_sql::catalog::{Catalog, ObjectId, Privileges, Role, RoleAttribute};
-use pyralog_wire::session::Login;
-use pyralog_wire::{
+use pyralog_pgwire::session::Login;
+use pyralog_pgwire::{
     Authentication, Backend as _, Interrupt, ScramVerifier, Session as _, SqlError,
 };
+use pyralog_sql::Timestamp;
+use pyralog_sql::catalog::{Catalog, ObjectId, Privileges, Role, RoleAttribute};
 
 use crate::database::{Database, now};
 use crate::session::ClientSession;

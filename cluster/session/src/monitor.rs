@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use pyralog_pgwire::SqlError;
+use pyralog_pgwire::session::Execution;
 use pyralog_sql::{SessionCommand, SqlState, StatementKind};
-use pyralog_wire::SqlError;
-use pyralog_wire::session::Execution;
 
 use crate::cursor::{ClientCursor, Cursor};
 use crate::database::Database;

@@ -11,9 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use pyralog_pgwire::session::Notification;
 use pyralog_sql::catalog::Name;
 use pyralog_sql::{SqlError, SqlState};
-use pyralog_wire::session::Notification;
 use tokio::sync::Notify;
 
 use crate::leader::PeerNotification;

@@ -9,6 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use pyralog_pgwire::session::{
+    Batch, Column, CommandTag, Execution, Login, Notification, Prepared, SessionEvent, Timeouts,
+    TransactionStatus,
+};
+use pyralog_pgwire::{Interrupt, Oid, Severity, SqlError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::encode_hex;
 use pyralog_sql::catalog::{Catalog, Name, Role};
@@ -21,11 +26,6 @@ use pyralog_sql::{
     SqlState, SqlType, StatementKind, StatementResult, Syntax, TimeZone, TypeModifier, execute,
     insert_rows, parse_statements, prepare_statement,
 };
-use pyralog_wire::session::{
-    Batch, Column, CommandTag, Execution, Login, Notification, Prepared, SessionEvent, Timeouts,
-    TransactionStatus,
-};
-use pyralog_wire::{Interrupt, Oid, Severity, SqlError};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
@@ -1110,7 +1110,7 @@ impl Drop for ClientSession {
     }
 }
 
-impl pyralog_wire::Session for ClientSession {
+impl pyralog_pgwire::Session for ClientSession {
     type Syntax = Syntax;
     type Statement = Statement;
     type Cursor = ClientCursor;

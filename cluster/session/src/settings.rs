@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_pgwire::session::SIGNED_TREE_HEAD;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Role, RoleAttribute, SearchPath};
 use pyralog_sql::{IsolationLevel, SqlError, SqlState, TimeZone, TransactionModes};
-use pyralog_wire::session::SIGNED_TREE_HEAD;
 
 use crate::distributed::{DISTRIBUTE, DISTRIBUTE_MODES};
 use crate::large_read::{ENGINES, SETTING};

@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::BoxFuture;
+use pyralog_pgwire::Interrupt;
+use pyralog_pgwire::session::{Login, SessionEvent};
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::state::StateKey;
@@ -28,8 +30,6 @@ use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
 use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role};
 use pyralog_store::Store;
-use pyralog_wire::Interrupt;
-use pyralog_wire::session::{Login, SessionEvent};
 
 pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
 pub(crate) use self::functions::{MEMBERS, members_relation};
@@ -167,7 +167,7 @@ pub(crate) fn connect(
     mut login: Login,
     (local_role, local_catalog): (&Role, &Catalog),
     interrupt: Interrupt,
-) -> Result<ClientSession, pyralog_wire::SqlError> {
+) -> Result<ClientSession, pyralog_pgwire::SqlError> {
     let shared = database
         .shared()
         .expect("the caller has opened a shared database");
@@ -179,7 +179,7 @@ pub(crate) fn connect(
         .filter(|group| !group.has(RoleAttribute::Login))
         .map_or(ObjectId::SUPERUSER, |group| group.id);
     if !local_catalog.is_member(local_role.id, group) {
-        let error = pyralog_wire::SqlError::fatal(
+        let error = pyralog_pgwire::SqlError::fatal(
             "42501",
             format!("permission denied for database \"{name}\""),
         );
@@ -193,7 +193,7 @@ pub(crate) fn connect(
         .find(|(setting, _)| *setting == ACCOUNT_SETTING)
     {
         Some((_, text)) => Some(text.parse().map_err(|error| {
-            pyralog_wire::SqlError::fatal(
+            pyralog_pgwire::SqlError::fatal(
                 "22023",
                 format!("{ACCOUNT_SETTING} is not an address: {error}"),
             )
@@ -217,7 +217,7 @@ pub(crate) fn connect(
         let message = format!("the session is read-only: {}", error.message());
         session
             .events
-            .push(SessionEvent::Notice(pyralog_wire::SqlError::warning(
+            .push(SessionEvent::Notice(pyralog_pgwire::SqlError::warning(
                 "01000", message,
             )));
     }

@@ -1,10 +1,10 @@
 //! Types of parameters and columns, as clients know them.
 
+use pyralog_pgwire::session::{Column, ColumnSource};
+use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_sql::catalog::{Catalog, ObjectId};
 use pyralog_sql::query::ResultColumn;
 use pyralog_sql::{ColumnType, Datum, Environment, SqlError, SqlType, Text, TypeModifier};
-use pyralog_wire::session::{Column, ColumnSource};
-use pyralog_wire::{Oid, TypeInfo};
 
 const TEXT: Oid = Oid(25);
 

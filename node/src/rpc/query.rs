@@ -15,15 +15,15 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jsonrpsee::Extensions;
 use pyralog_api::{QueryColumn, QueryFormat, QueryResult, RpcError, RpcErrorKind};
+use pyralog_pgwire::session::{Column, CommandTag};
+use pyralog_pgwire::{
+    Interrupt, JsonRows, ResultWriter, SingleStatement, SqlError, described_length,
+    result_too_long, run_statement,
+};
 use pyralog_primitives::DurationMs;
 use pyralog_query::ArrowRows;
 use pyralog_session::Database;
 use pyralog_sql::{Datum, TimeZone};
-use pyralog_wire::session::{Column, CommandTag};
-use pyralog_wire::{
-    Interrupt, JsonRows, ResultWriter, SingleStatement, SqlError, described_length,
-    result_too_long, run_statement,
-};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;

@@ -136,7 +136,7 @@ pub(super) async fn serve(
         .await
         .map_err(|source| CliError::Listen { address, source })?;
     print_ready(&listener, console)?;
-    pyralog_wire::serve(listener, database, settings, stop).await;
+    pyralog_pgwire::serve(listener, database, settings, stop).await;
     Ok(())
 }
 

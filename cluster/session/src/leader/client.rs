@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use pyralog_pgwire::Interrupt;
 use pyralog_sql::command::{Command, CommandId};
 use pyralog_sql::{LockStrength, SqlError, SqlState};
-use pyralog_wire::Interrupt;
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet, block_in_place, unconstrained};
 use tokio::time::timeout;

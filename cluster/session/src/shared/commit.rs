@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use pyralog_pgwire::Interrupt;
+use pyralog_pgwire::session::Execution;
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Address, Compute, Hash, LeafCount, TransactionId};
@@ -15,8 +17,6 @@ use pyralog_sql::shared::{
 };
 use pyralog_sql::write::{LockState, RowLock};
 use pyralog_sql::{Datum, LockStrength, SqlError, SqlState};
-use pyralog_wire::Interrupt;
-use pyralog_wire::session::Execution;
 use tokio::task::block_in_place;
 
 use super::{SharedChain, SharedParts, StateRows, Submitted, node_account};
@@ -196,7 +196,7 @@ impl SharedParts {
 
 impl ClientSession {
     /// Returns the command with the changes of the transaction.
-    fn build_shared_command(&mut self) -> Result<Command, pyralog_wire::SqlError> {
+    fn build_shared_command(&mut self) -> Result<Command, pyralog_pgwire::SqlError> {
         let latest = self.client.database.snapshot()?;
         let catalog = self.catalog(&latest);
         let transaction = self.begin();
@@ -226,7 +226,7 @@ impl ClientSession {
     }
 
     /// Commits the changes of the transaction.
-    pub(crate) async fn commit_shared(&mut self) -> Result<(), pyralog_wire::SqlError> {
+    pub(crate) async fn commit_shared(&mut self) -> Result<(), pyralog_pgwire::SqlError> {
         let command = self.build_shared_command()?;
         let client = &self.client;
         let shared = client.database.shared().expect("the database is shared");
@@ -236,7 +236,7 @@ impl ClientSession {
     }
 
     /// Returns the compute of the transaction so far, a space, and its command in hex.
-    pub(crate) fn show_command(&mut self) -> Result<String, pyralog_wire::SqlError> {
+    pub(crate) fn show_command(&mut self) -> Result<String, pyralog_pgwire::SqlError> {
         let command = self.build_shared_command()?.encode();
         let shared = self
             .client
@@ -258,7 +258,7 @@ impl ClientSession {
         &mut self,
         statement: &Statement,
         parameters: Vec<Datum>,
-    ) -> Result<Execution<Cursor>, pyralog_wire::SqlError> {
+    ) -> Result<Execution<Cursor>, pyralog_pgwire::SqlError> {
         let event_count = self.events.len();
         let mut attempt_count = 1;
         loop {
@@ -280,9 +280,9 @@ impl ClientSession {
         &mut self,
         name: &Name,
         schema_changes: SchemaChanges,
-    ) -> Result<(), pyralog_wire::SqlError> {
+    ) -> Result<(), pyralog_pgwire::SqlError> {
         if self.begin().is_block {
-            return Err(pyralog_wire::SqlError::new(
+            return Err(pyralog_pgwire::SqlError::new(
                 "25001",
                 "CREATE DATABASE cannot run inside a transaction block",
             ));

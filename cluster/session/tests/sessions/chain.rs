@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
+use pyralog_pgwire::Interrupt;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;
@@ -22,7 +23,6 @@ use pyralog_sql::SqlError;
 use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::MemoryDatabase;
 use pyralog_store::{Options, Store};
-use pyralog_wire::Interrupt;
 
 use crate::{Server, rows};
 

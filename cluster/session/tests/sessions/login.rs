@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use pyralog_wire::Authentication;
+use pyralog_pgwire::Authentication;
 use tokio_postgres::{Client, Config, NoTls};
 
 use crate::{Server, failure, rows};

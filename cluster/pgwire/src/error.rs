@@ -37,7 +37,7 @@ impl Severity {
 /// Error or notice for a client.
 ///
 /// ```
-/// # use pyralog_wire::SqlError;
+/// # use pyralog_pgwire::SqlError;
 /// SqlError::new("23505", "duplicate key value violates unique constraint \"users_email_key\"")
 ///     .with_detail("Key (email)=(a) already exists.")
 ///     .with_table("public", "users")

@@ -19,15 +19,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pyralog_sql::{ColumnType, Datum, ElementType};
-use pyralog_wire::session::{
+use pyralog_pgwire::session::{
     Batch, Column, ColumnSource, CommandTag, Execution, Login, Prepared, SessionEvent, Timeouts,
     TransactionStatus,
 };
-use pyralog_wire::{
+use pyralog_pgwire::{
     Backend, CopyFormat, CsvFormat, Interrupt, Oid, ScramVerifier, Session, SqlError, TextFormat,
     TypeInfo,
 };
+use pyralog_sql::{ColumnType, Datum, ElementType};
 
 pub(crate) type Row = Vec<Datum>;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pyralog_wire::{Authentication, Settings};
+use pyralog_pgwire::{Authentication, Settings};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::raw::{RawClient, bind, code, execute, message, parse, query, startup, sync};

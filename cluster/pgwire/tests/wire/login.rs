@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pyralog_wire::{Authentication, ScramVerifier, Settings, Tls};
+use pyralog_pgwire::{Authentication, ScramVerifier, Settings, Tls};
 
 use crate::raw::{RawClient, code, message, startup};
 use crate::server::TestServer;

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use pyralog_client::TrustedCertificates;
 use pyralog_console::files;
 use pyralog_gossip::{Agent, Endpoint, Event, GossipError, TableSpec};
-use pyralog_transport::TrustedCertificates;
 use serde::Serialize;
 use tokio::runtime;
 

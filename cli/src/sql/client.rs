@@ -10,8 +10,8 @@ use fallible_iterator::FallibleIterator as _;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::backend::{DataRowBody, ErrorFields, Message, RowDescriptionBody};
 use postgres_protocol::message::frontend;
+use pyralog_client::Transport;
 use pyralog_records::ROW_PROOF_BYTES_MAX;
-use pyralog_transport::Transport;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use zeroize::Zeroizing;
@@ -168,7 +168,7 @@ impl Client {
             url: url.clone(),
             source,
         };
-        let stream = pyralog_transport::connect(&url.to_config()).await;
+        let stream = pyralog_client::connect(&url.to_config()).await;
         let (stream, address) = stream.map_err(failed)?;
         let mut client = Self {
             url: url.clone(),

@@ -17,7 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt as _};
-use pyralog_transport::TrustedCertificates;
+use pyralog_client::TrustedCertificates;
 use tokio::task::JoinHandle;
 use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::types::{FromSql, ToSql, Type};
@@ -78,8 +78,8 @@ impl Connection {
     pub(crate) async fn open(endpoint: &Endpoint) -> Result<Self, GossipError> {
         let mut config = endpoint.config.clone();
         let stream = match &endpoint.trusted {
-            Some(trusted) => pyralog_transport::connect_verified(&config, trusted).await,
-            None => pyralog_transport::connect(&config)
+            Some(trusted) => pyralog_client::connect_verified(&config, trusted).await,
+            None => pyralog_client::connect(&config)
                 .await
                 .map(|(stream, _)| stream),
         };

@@ -359,7 +359,7 @@ impl Mirror {
 
 /// Opens a session for SQL statements.
 async fn open_session(server: Server, config: &Config) -> Result<Client, MirrorError> {
-    let stream = pyralog_transport::connect(config).await;
+    let stream = pyralog_client::connect(config).await;
     let (stream, _) = stream.map_err(|error| {
         let cause = error.to_string();
         MirrorError::Connection { server, cause }

@@ -12,7 +12,7 @@ use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::frontend;
-use pyralog_transport::Transport;
+use pyralog_client::Transport;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -66,7 +66,7 @@ pub(crate) enum Event {
 impl ReplicationConnection {
     /// Connects and authenticates.
     pub(crate) async fn open(config: &Config) -> Result<Self, MirrorError> {
-        let (stream, _) = pyralog_transport::connect(config).await.map_err(broken)?;
+        let (stream, _) = pyralog_client::connect(config).await.map_err(broken)?;
         let (reader, writer) = tokio::io::split(stream);
         let buffer = BytesMut::with_capacity(64 << 10);
         let reader = MessageReader { reader, buffer };

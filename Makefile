@@ -131,7 +131,7 @@ chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (nee
 .PHONY: gossip
 gossip: ## simulate gossip replication, then write to three sites under faults for an hour
 	export PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120}
-	scripts/crate.sh test gossip lib --no-capture
+	scripts/crate.sh test multisite lib --no-capture
 	scripts/crate.sh test cli cli --no-capture gossip_faults
 
 .PHONY: abci

@@ -115,11 +115,11 @@ pub(crate) enum CliError {
     #[error(transparent)]
     Mirror(#[from] pyralog_mirror::MirrorError),
     #[error(transparent)]
-    Gossip(#[from] pyralog_gossip::GossipError),
+    Gossip(#[from] pyralog_multisite::GossipError),
     #[error("{site}: {problem}")]
     GossipSite {
         site: String,
-        problem: pyralog_gossip::GossipError,
+        problem: pyralog_multisite::GossipError,
     },
     #[error(
         "the sites have not converged; if this persists, check the log of `pyralog gossip run` at each site"

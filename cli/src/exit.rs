@@ -1,11 +1,11 @@
 //! Exit codes of errors; [`Exit`] defines their meaning.
 
 use pyralog_console::{CommandError, Exit};
-use pyralog_gossip::GossipError;
 use pyralog_guard::ImportError;
 use pyralog_keys::KeystoreError;
 use pyralog_light::{LightError, ProviderError};
 use pyralog_mirror::MirrorError;
+use pyralog_multisite::GossipError;
 use pyralog_session::AcceptClockError;
 
 use crate::commands::light_client::LightClientError;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pyralog_client::TrustedCertificates;
 use pyralog_console::files;
-use pyralog_gossip::{Agent, Endpoint, Event, GossipError, TableSpec};
+use pyralog_multisite::{Agent, Endpoint, Event, GossipError, TableSpec};
 use serde::Serialize;
 use tokio::runtime;
 
@@ -90,7 +90,7 @@ async fn init(args: &InitGossip, context: &Context<'_>) -> Result<(), CliError> 
         table.counters.push(column.to_owned());
     }
     let local = &sites(&args.local, None, context)?[0];
-    match pyralog_gossip::init(&local.endpoint, &tables).await {
+    match pyralog_multisite::init(&local.endpoint, &tables).await {
         Err(problem @ GossipError::Table { .. }) => return Err(problem.into()),
         result => result.map_err(|problem| local.error(problem))?,
     }
@@ -139,7 +139,7 @@ async fn status(args: &GossipStatusOptions, context: &Context<'_>) -> Result<(),
     let sites = sites(&args.local, Some(&args.peers), context)?;
     let mut views = Vec::new();
     for site in &sites {
-        let status = pyralog_gossip::status(&site.endpoint).await;
+        let status = pyralog_multisite::status(&site.endpoint).await;
         let status = status.map_err(|problem| site.error(problem))?;
         views.push(SiteView {
             database: &site.url,

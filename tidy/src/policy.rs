@@ -127,7 +127,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Sql]),
     ("chain/light", Chain, &[Primitives, Genesis]),
     (
-        "chain/sequencer",
+        "chain/rollup",
         Chain,
         &[Primitives, Genesis, Zk, Tree, Chain],
     ),

@@ -17,7 +17,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Amount, BlockCount, DurationMs, Hash, RollupAccountId, SecretKey};
-use pyralog_sequencer::{
+use pyralog_rollup::{
     InvalidState, Mempool, Prover, RollupReplica, RollupReplicaUpdate, SignedTransaction,
     UnprovedBatch,
 };

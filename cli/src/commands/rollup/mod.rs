@@ -15,7 +15,7 @@ use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Amount, GenesisHash, LeafIndex, RollupAccountId};
-use pyralog_sequencer::{BatchError, InvalidState, RollupReplica, RollupReplicaUpdate};
+use pyralog_rollup::{BatchError, InvalidState, RollupReplica, RollupReplicaUpdate};
 use pyralog_zk::rollup::{RollupSigner, RollupSystem, TransitionError};
 use serde_json::json;
 

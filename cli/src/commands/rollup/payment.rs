@@ -8,7 +8,7 @@ use pyralog_api::PyralogClient;
 use pyralog_console::format_table;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::rollup::{RollupOperation, RollupTransaction};
-use pyralog_sequencer::SignedTransaction;
+use pyralog_rollup::SignedTransaction;
 use pyralog_zk::rollup::{RollupSigner, Transition};
 use serde_json::json;
 

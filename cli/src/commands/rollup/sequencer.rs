@@ -11,7 +11,7 @@ use jsonrpsee::RpcModule;
 use jsonrpsee::server::{BatchRequestConfig, Server, ServerConfig, ServerHandle};
 use jsonrpsee::types::ErrorObjectOwned;
 use pyralog_primitives::Amount;
-use pyralog_sequencer::{
+use pyralog_rollup::{
     InvalidState, Mempool, Rejection, RollupReplica, RollupReplicaUpdate, SignedTransaction,
     UnprovedBatch,
 };

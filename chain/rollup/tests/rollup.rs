@@ -22,7 +22,7 @@ use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{
     Amount, ByteCount, Compute, DurationMs, Hash, LeafIndex, Nonce, RollupAccountId, TimestampMs,
 };
-use pyralog_sequencer::{
+use pyralog_rollup::{
     InvalidState, Mempool, Prover, Rejection, RollupReplica, RollupReplicaUpdate,
     SignedTransaction, UnprovedBatch,
 };

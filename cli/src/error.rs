@@ -8,7 +8,6 @@ use hyper::Uri;
 use pyralog_api::Cursor;
 use pyralog_console::ConsoleError;
 use pyralog_genesis::{GenesisError, ParameterError, Problem};
-use pyralog_guard::{ImportError, InterchangeError};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::DecodeError;
@@ -16,6 +15,7 @@ use pyralog_primitives::governance::Release;
 use pyralog_primitives::{
     Address, Amount, BadSignature, GenesisHash, Hash, Height, RulesVersion, WeakKey,
 };
+use pyralog_safety::guard::{ImportError, InterchangeError};
 use pyralog_timestamp::CertificateFileError;
 use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
@@ -227,7 +227,7 @@ pub(crate) enum CliError {
     #[error("{}: {problem}", path.display())]
     Guard {
         path: PathBuf,
-        problem: pyralog_guard::OpenError,
+        problem: pyralog_safety::guard::OpenError,
     },
     #[error(
         "no signing guard of {address} in {}; `pyralog validator guard show` lists the existing \

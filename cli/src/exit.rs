@@ -1,11 +1,11 @@
 //! Exit codes of errors; [`Exit`] defines their meaning.
 
 use pyralog_console::{CommandError, Exit};
-use pyralog_guard::ImportError;
 use pyralog_keys::KeystoreError;
 use pyralog_light::{LightError, ProviderError};
 use pyralog_mirror::MirrorError;
 use pyralog_multisite::GossipError;
+use pyralog_safety::guard::ImportError;
 use pyralog_session::AcceptClockError;
 
 use crate::commands::light_client::LightClientError;
@@ -186,8 +186,8 @@ const fn exit_of_keystore(problem: &KeystoreError) -> Exit {
 }
 
 /// Distinguishes a corrupt guard from an intact one that this program cannot use.
-const fn exit_of_guard(problem: &pyralog_guard::OpenError) -> Exit {
-    use pyralog_guard::OpenError;
+const fn exit_of_guard(problem: &pyralog_safety::guard::OpenError) -> Exit {
+    use pyralog_safety::guard::OpenError;
     match problem {
         OpenError::NotAGuard
         | OpenError::NewerVersion { .. }

@@ -7,11 +7,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use pyralog_files::FileDisk;
-use pyralog_guard::{
+use pyralog_primitives::{Address, ByteCount, GenesisHash};
+use pyralog_safety::guard::{
     ATTESTATIONS_FILE_EXTENSION, AttestationGuard, GUARD_DIRECTORY, GUARD_FILE_EXTENSION, Guard,
     guard_path,
 };
-use pyralog_primitives::{Address, ByteCount, GenesisHash};
 
 use crate::error::CliError;
 use pyralog_console::Console;

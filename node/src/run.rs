@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use pyralog_config::{LoadedConfig, LogFormat, Settings};
 use pyralog_failover::ValidatorMember;
-use pyralog_guard::guard_path;
 use pyralog_primitives::Address;
+use pyralog_safety::guard::guard_path;
 use pyralog_telemetry::logs::{self, Format, LogControl};
 use tokio::runtime;
 use tokio::time::{sleep, timeout};

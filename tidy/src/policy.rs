@@ -13,12 +13,10 @@ pub(crate) enum Component {
     Genesis,
     Zk,
     Consensus,
-    /// Consensus engines, the write-ahead log and the simulator.
+    /// Consensus engines and the simulator.
     Engine,
-    /// Signing guard, which the command line uses too.
-    Guard,
-    /// Disk interface of the log and the guard, with an in-memory implementation.
-    Disk,
+    /// Signing guard and write-ahead log, which the command line uses too.
+    Safety,
     /// File implementation of the disk interface; not pure.
     Files,
     P2p,
@@ -49,17 +47,17 @@ pub(crate) enum Component {
 }
 
 use Component::{
-    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Disk, Engine, Files, Fuzz, Genesis, Guard,
-    Keys, Lock, Node, P2p, Primitives, Records, Replica, Sql, TestSupport, Testnet, Tidy, Tree, Zk,
+    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Lock,
+    Node, P2p, Primitives, Records, Replica, Safety, Sql, TestSupport, Testnet, Tidy, Tree, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Chain, Guard, Disk, Files, Cluster, Records, Sql, Api, Anchor,
-    Config, Replica, Zk, Cli,
+    Primitives, Keys, Genesis, Chain, Safety, Files, Cluster, Records, Sql, Api, Anchor, Config,
+    Replica, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Zk, Consensus, Engine, Guard, Disk, Files, P2p, Cluster, Tree,
-    Records, Sql, Chain, Api, Anchor, Config, Replica, Node,
+    Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Files, P2p, Cluster, Tree, Records,
+    Sql, Chain, Api, Anchor, Config, Replica, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -68,8 +66,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Zk,
     Consensus,
     Engine,
-    Guard,
-    Disk,
+    Safety,
     Files,
     P2p,
     Cluster,
@@ -96,20 +93,18 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("zk", Zk, &[Primitives]),
     ("zk/*", Zk, &[Primitives, Zk]),
     ("consensus", Consensus, &[Primitives]),
-    ("consensus/disk", Disk, &[Primitives]),
-    ("consensus/files", Files, &[Primitives, Lock, Disk]),
-    ("consensus/guard", Guard, &[Primitives, Consensus, Disk]),
-    ("consensus/wal", Engine, &[Primitives, Disk]),
+    ("consensus/files", Files, &[Primitives, Lock, Safety]),
+    ("consensus/safety", Safety, &[Primitives, Consensus]),
     (
         "consensus/forks",
         Engine,
-        &[Primitives, Genesis, Consensus, Guard, Disk],
+        &[Primitives, Genesis, Consensus, Safety],
     ),
     ("consensus/council", TestSupport, &[Primitives, Consensus]),
     (
         "consensus/sim",
         Engine,
-        &[Primitives, Consensus, Engine, Guard, Disk],
+        &[Primitives, Consensus, Engine, Safety],
     ),
     ("consensus/*", Engine, &[Primitives, Consensus]),
     ("p2p", P2p, &[Primitives]),
@@ -143,7 +138,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "node/signer",
         Node,
-        &[Primitives, Keys, Genesis, Consensus, Guard, Files, Config],
+        &[Primitives, Keys, Genesis, Consensus, Safety, Files, Config],
     ),
     (
         "node/replica",
@@ -206,8 +201,7 @@ impl Policy {
                 | Zk
                 | Consensus
                 | Engine
-                | Guard
-                | Disk
+                | Safety
                 | Tree
                 | Records
                 | Sql
@@ -235,7 +229,7 @@ mod tests {
     #[test]
     fn star_matches_any_subfolder() {
         assert_eq!(policy("consensus/pbft").component, Engine);
-        assert_eq!(policy("consensus/guard").component, Guard);
+        assert_eq!(policy("consensus/safety").component, Safety);
         assert_eq!(policy("cluster/store").component, Cluster);
         assert_eq!(policy("cluster/tree").component, Tree);
         assert!(Policy::of("cluster").is_none());
@@ -248,9 +242,8 @@ mod tests {
             assert!(!policy(below).may_use(Chain), "{below}");
         }
         assert!(!policy("cli").may_use(Node) && policy("cli").may_use(Api));
-        for below in ["consensus/disk", "consensus/guard", "consensus/wal"] {
-            assert!(policy(below).is_pure() && !policy(below).may_use(Files));
-        }
+        let safety = policy("consensus/safety");
+        assert!(safety.is_pure() && !safety.may_use(Files));
         assert!(!policy("consensus/files").is_pure() && policy("cli").may_use(Files));
         assert!(!policy("node/api").may_use(Node) && policy("node/engines").may_use(Api));
         assert!(policy("testnet").may_use(Cli) && !policy("tidy").may_use(Primitives));

@@ -3,10 +3,10 @@
 use std::fmt::Display;
 
 use pyralog_genesis::format_time;
-use pyralog_guard::{
+use pyralog_primitives::{Address, GenesisHash};
+use pyralog_safety::guard::{
     INTERCHANGE_BYTES_MAX, ImportError, Interchange, PositionText, SignedPosition, StakeWatermark,
 };
-use pyralog_primitives::{Address, GenesisHash};
 use serde::Serialize;
 
 use crate::account_ref::AccountRef;

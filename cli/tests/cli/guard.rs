@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use pyralog_files::FileDisk;
-use pyralog_guard::{Guard, Interchange, guard_path};
 use pyralog_primitives::{Address, GenesisHash, Hash};
+use pyralog_safety::guard::{Guard, Interchange, guard_path};
 use serde_json::{Value, json};
 
 use crate::shell::{Shell, lock_process_spawn};

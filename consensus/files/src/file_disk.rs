@@ -6,9 +6,9 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use pyralog_disk::{Disk, DiskError, DiskOperation};
 use pyralog_lock::{LockError, LockFile};
 use pyralog_primitives::ByteCount;
+use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 
 use crate::error::OpenError;
 

@@ -1,6 +1,6 @@
 //! File-backed disk for the write-ahead log and the signing guard.
 //!
-//! [`FileDisk`] implements [`Disk`](pyralog_disk::Disk) on a file system. A file `NAME`
+//! [`FileDisk`] implements [`Disk`](pyralog_safety::disk::Disk) on a file system. A file `NAME`
 //! has these companions in its directory:
 //!
 //! ```text

@@ -5,8 +5,8 @@
 
 use std::fmt;
 
-use pyralog_disk::Crash;
 use pyralog_primitives::ByteCount;
+use pyralog_safety::disk::Crash;
 
 use crate::byzantine::Misconduct;
 use crate::coverage::FaultKind;

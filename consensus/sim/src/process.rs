@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use pyralog_consensus::{Effect, FreshProposal, Input, Tick, Timer};
-use pyralog_disk::MemoryDisk;
-use pyralog_guard::Guard;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{BlockId, Height};
-use pyralog_wal::Wal;
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::Guard;
+use pyralog_safety::wal::Wal;
 
 use crate::block::{Block, FinalizedBlock};
 use crate::byzantine::Strategies;

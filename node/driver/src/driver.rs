@@ -12,12 +12,12 @@ mod sync;
 use std::collections::{BTreeMap, VecDeque};
 
 use pyralog_consensus::{Effect, Engine, Input, Now, Record, Tick, Timer};
-use pyralog_disk::Disk;
 use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Evidence, Offence};
 use pyralog_primitives::{Address, BlockId, DurationMs, Height};
+use pyralog_safety::disk::Disk;
 use pyralog_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 
 use self::forks::Forks;

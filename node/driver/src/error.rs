@@ -1,12 +1,12 @@
 //! Errors and warnings of the driver, and protocol violations of peers.
 
 use pyralog_consensus::{Abstention, MessageError};
-use pyralog_disk::DiskError;
 use pyralog_genesis::ConsensusKind;
-use pyralog_guard::GuardError;
 use pyralog_primitives::vote::Offence;
 use pyralog_primitives::{BlockId, Height, Round};
-use pyralog_wal::WalError;
+use pyralog_safety::disk::DiskError;
+use pyralog_safety::guard::GuardError;
+use pyralog_safety::wal::WalError;
 
 use crate::signer::SignError;
 

@@ -5,7 +5,7 @@
 //! the chain. It has no clock, threads or network access: the host passes it
 //! [events](Event) and carries out the [commands](Command) that it returns. The driver
 //! itself writes only the logs and the signing guard, each on a
-//! [`Disk`](pyralog_disk::Disk). So if a message requires a durable record, the record is
+//! [`Disk`](pyralog_safety::disk::Disk). So if a message requires a durable record, the record is
 //! durable before the driver returns the command to send the message.
 //!
 //! ```text
@@ -67,5 +67,5 @@ pub use executor::{
 pub use logs::{ConsensusLogs, ConsensusLogsError};
 pub use message::{BlockMessage, CompactBlock, NetworkMessage, TRANSACTIONS_RESPONSE_BYTES_MAX};
 pub use pyralog_consensus::Now;
-pub use pyralog_wal::Salt;
+pub use pyralog_safety::wal::Salt;
 pub use signer::{LocalSigner, SignError, Signer};

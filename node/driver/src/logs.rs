@@ -20,12 +20,12 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::Record;
-use pyralog_disk::Disk;
 use pyralog_primitives::Height;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, DecodeError};
-use pyralog_wal::{LOG_BYTES_MAX, OpenError, RECORD_BYTES_MAX, Salt, Wal, WalError};
+use pyralog_safety::disk::Disk;
+use pyralog_safety::wal::{LOG_BYTES_MAX, OpenError, RECORD_BYTES_MAX, Salt, Wal, WalError};
 
 /// Length of a log above which the validator proposes empty blocks. Too low: transactions
 /// wait for the next height. Too high: the blocks of a few failed rounds leave no capacity

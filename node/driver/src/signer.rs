@@ -1,11 +1,11 @@
 //! Signer: the validator key, protected by the signing guard.
 
 use pyralog_consensus::{Position, Statement};
-use pyralog_disk::{Disk, DiskError};
-use pyralog_guard::{AttestationGuard, Guard, GuardError, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{Address, GenesisHash, Height, SecretKey, Signature};
+use pyralog_safety::disk::{Disk, DiskError};
+use pyralog_safety::guard::{AttestationGuard, Guard, GuardError, SigningRoot, StakeWatermark};
 
 /// Signs for one validator. Never double-signs, even after restarts.
 pub trait Signer {

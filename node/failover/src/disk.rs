@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use futures::executor::block_on;
-use pyralog_disk::{Disk, DiskError, DiskOperation};
 use pyralog_primitives::ByteCount;
 use pyralog_raft::Group;
+use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 use tokio::sync::watch;
 use tokio::task::unconstrained;
 

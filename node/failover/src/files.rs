@@ -41,7 +41,7 @@ pub(crate) enum Command {
     },
 }
 
-/// Change of a file, like those of a [`Disk`](pyralog_disk::Disk).
+/// Change of a file, like those of a [`Disk`](pyralog_safety::disk::Disk).
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) enum Change {
     Append(Vec<u8>),

@@ -5,9 +5,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use pyralog_disk::{Disk, DiskError};
 use pyralog_failover::ValidatorMember;
 use pyralog_primitives::ByteCount;
+use pyralog_safety::disk::{Disk, DiskError};
 use pyralog_server::MemberDir;
 use tokio::task::coop::{consume_budget, has_budget_remaining};
 

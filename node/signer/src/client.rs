@@ -3,10 +3,10 @@
 use std::net::{SocketAddr, TcpStream};
 
 use pyralog_consensus::{Position, Statement};
-use pyralog_guard::{GuardError, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{GenesisHash, PublicKey, SignBytes, Signature};
+use pyralog_safety::guard::{GuardError, SigningRoot, StakeWatermark};
 
 use crate::channel::{Channel, ChannelError, Side, TIMEOUT, Token};
 use crate::message::{GuardRecord, Outcome, Request, Response};

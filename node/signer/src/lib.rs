@@ -7,7 +7,7 @@
 //! Invariants:
 //! - the signer builds every signed message itself, from a typed request and its own genesis hash, so a node cannot
 //!   make it sign a transaction, or anything for another network;
-//! - votes, proposals and attestations pass the same [guards](pyralog_guard) as in a node, and their record is durable
+//! - votes, proposals and attestations pass the same [guards](pyralog_safety::guard) as in a node, and their record is durable
 //!   before the response is sent;
 //! - a request names the watermark that its sender knows. If another node has signed meanwhile, or the guard was
 //!   replaced, the signer refuses it;

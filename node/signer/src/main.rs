@@ -10,8 +10,8 @@ use std::str::FromStr;
 
 use clap::Parser;
 use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis, GenesisErrors};
-use pyralog_guard::GuardError;
 use pyralog_primitives::PublicKey;
+use pyralog_safety::guard::GuardError;
 use pyralog_signer::{FileError, OpenError, Server, read_text, read_token, unlock_key};
 
 /// Sign the votes of a validator, so that its node needs no key

@@ -2,10 +2,10 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::{Position, Statement, Step};
-use pyralog_guard::{SignedPosition, SigningRoot, StakeWatermark};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::{Hash, Height, PublicKey, Round, Signature};
+use pyralog_safety::guard::{SignedPosition, SigningRoot, StakeWatermark};
 
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(crate) enum Request {

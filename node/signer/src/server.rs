@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::Statement;
 use pyralog_files::FileDisk;
-use pyralog_guard::{
+use pyralog_primitives::attestation::Link;
+use pyralog_primitives::{BlockId, GenesisHash, PublicKey, SecretKey, SignBytes};
+use pyralog_safety::guard::{
     ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, GuardError, RETIRED_FILE_EXTENSION,
     SigningRoot, guard_path,
 };
-use pyralog_primitives::attestation::Link;
-use pyralog_primitives::{BlockId, GenesisHash, PublicKey, SecretKey, SignBytes};
 
 use crate::channel::{Channel, ChannelError, Side, TIMEOUT, Token};
 use crate::message::{GuardRecord, Outcome, Request, Response};
@@ -38,7 +38,7 @@ pub enum OpenError {
     File(#[from] pyralog_files::OpenError),
     /// A guard cannot be read.
     #[error(transparent)]
-    Guard(#[from] pyralog_guard::OpenError),
+    Guard(#[from] pyralog_safety::guard::OpenError),
     /// The guard of this machine is out of date.
     #[error("the signing guard of this key has moved to a failover cluster (see {}); use another key", .0.display())]
     SignsInCluster(PathBuf),

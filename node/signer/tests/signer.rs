@@ -13,13 +13,13 @@ use std::thread;
 use pyralog_consensus::Statement;
 use pyralog_genesis::document::{NewDocument, new_document, validator_entry};
 use pyralog_genesis::{ConsensusKind, Genesis};
-use pyralog_guard::GuardError;
 use pyralog_keys::{EncryptOptions, EncryptRandomness, KdfCost, Keystore, Password};
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{
     Amount, BlockId, GenesisHash, Hash, Height, Round, SecretKey, SignBytes, TimestampMs,
 };
+use pyralog_safety::guard::GuardError;
 use pyralog_signer::{ChannelError, Client, ClientError, Endpoint, Token};
 use tempfile::TempDir;
 

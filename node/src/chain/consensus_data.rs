@@ -5,14 +5,14 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use pyralog_disk::{Disk, DiskError};
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
 use pyralog_files::FileDisk;
-use pyralog_guard::{
+use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
+use pyralog_safety::disk::{Disk, DiskError};
+use pyralog_safety::guard::{
     ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, RETIRED_FILE_EXTENSION, guard_path,
 };
-use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 
 /// Files of the write-ahead logs, one for even and one for odd heights.
 const LOG_FILES: [&str; 2] = ["even.log", "odd.log"];
@@ -97,10 +97,10 @@ pub enum ConsensusDataError {
     },
     /// The signing guard of this machine cannot be imported into the cluster.
     #[error(transparent)]
-    Import(#[from] pyralog_guard::ImportError),
+    Import(#[from] pyralog_safety::guard::ImportError),
     /// The signing guard cannot be read.
     #[error(transparent)]
-    Guard(#[from] pyralog_guard::OpenError),
+    Guard(#[from] pyralog_safety::guard::OpenError),
 }
 
 /// Opens the write-ahead logs in one directory, and the signing guard of a key in

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pyralog_consensus::Engine;
-use pyralog_disk::Disk;
 use pyralog_driver::{Command, Driver, Event, NetworkMessage, Now, Recipients, Signer};
 use pyralog_p2p::{Channel, Network};
 use pyralog_primitives::block::Block;
+use pyralog_safety::disk::Disk;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 

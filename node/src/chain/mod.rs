@@ -71,7 +71,6 @@ use std::time::Duration;
 
 use pyralog_abci::ExternalApp;
 use pyralog_consensus::Engine;
-use pyralog_disk::Disk;
 use pyralog_driver::{
     ConsensusLogs, Driver, EngineSwitch, Executor, Now, Settings, SignError, Signer,
 };
@@ -80,6 +79,7 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{Address, BlockCount, Height};
 use pyralog_replica::{OpenError, Replica};
+use pyralog_safety::disk::Disk;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 

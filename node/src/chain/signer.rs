@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::{Position, Statement};
 use pyralog_driver::{LocalSigner, SignError, Signer};
-use pyralog_guard::{LinkEpochs, SigningRoot};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::attestation::{Link, QuorumLink};
 use pyralog_primitives::block::Header;
@@ -22,6 +21,7 @@ use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{
     Address, BlockCount, GenesisHash, Height, PublicKey, SecretKey, SignBytes, Signature,
 };
+use pyralog_safety::guard::{LinkEpochs, SigningRoot};
 use pyralog_signer::{Client, ClientError, Endpoint};
 use pyralog_store::{ReadError, Store};
 use pyralog_swarm::ValidatorProof;

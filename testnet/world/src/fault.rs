@@ -1,7 +1,7 @@
 //! Faults of a simulation, drawn before it starts.
 
-use pyralog_disk::Crash;
 use pyralog_primitives::ByteCount;
+use pyralog_safety::disk::Crash;
 
 use crate::rng::TestRng;
 

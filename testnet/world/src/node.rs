@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use pyralog_chain::InvalidTransaction;
 use pyralog_consensus::{Engine, Message, Tick};
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::{
     Command, ConsensusLogs, Driver, Event, Executor, LocalSigner, Now, Salt, Settings,
 };
 use pyralog_genesis::Genesis;
-use pyralog_guard::{AttestationGuard, Guard};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{
     Address, Height, Nonce, SecretKey, ShortId, SignedTransactionId, TimestampMs, TransactionId,
 };
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::{AttestationGuard, Guard};
 
 use crate::fault::{Micros, UnsyncedOutcome};
 use crate::genesis::START_TIME;

@@ -6,13 +6,13 @@ use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use pyralog_consensus::{Effect, Engine, Input, Message, Record, Statement, Tick};
-use pyralog_disk::MemoryDisk;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Height};
-use pyralog_wal::{Salt, Wal};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::wal::{Salt, Wal};
 
 /// Type bytes of log entries: a record, a block, a certificate.
 const RECORD: u8 = 0;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use pyralog_config::{CONFIG_BYTES_MAX, DatabaseAuth, Layers, Settings};
 use pyralog_console::{ConsoleError, files};
-use pyralog_disk::MemoryDisk;
 use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis};
-use pyralog_guard::{FILE_BYTES_MAX, Guard};
 use pyralog_primitives::Hash;
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::{FILE_BYTES_MAX, Guard};
 
 use super::network::parse_peer;
 use super::{Area, Report, Section};

@@ -8,12 +8,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use pyralog_consensus::{Now, verify_certificate};
-use pyralog_disk::MemoryDisk;
 use pyralog_forks::{
     Draft, Effect, ForkEngine, HEADER_COUNT_MAX, Input, LastFinal, Message, Record, Settings,
 };
 use pyralog_genesis::Consensus;
-use pyralog_guard::AttestationGuard;
 use pyralog_primitives::attestation::{Attestation, Link, QuorumLink};
 use pyralog_primitives::block::{Block, Seal};
 use pyralog_primitives::certificate::Certificate;
@@ -22,6 +20,8 @@ use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{Address, BlockId, Height, PublicKey, TimestampMs};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::AttestationGuard;
 
 use crate::fixtures::{
     GENESIS, HashVerifier, Random, START, at, block, key, settings, sign, solve, validators,

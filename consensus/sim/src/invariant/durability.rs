@@ -2,10 +2,10 @@
 //! survives a power loss.
 
 use pyralog_consensus::{Record, Statement};
-use pyralog_disk::MemoryDisk;
 use pyralog_primitives::BlockId;
 use pyralog_primitives::codec::Canonical;
-use pyralog_wal::{Salt, Wal};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::wal::{Salt, Wal};
 
 use super::{BrokenInvariant, Invariant};
 use crate::packet::short_id;

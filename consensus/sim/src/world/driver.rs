@@ -6,10 +6,10 @@
 use pyralog_consensus::{
     Effect, Engine, FreshProposal, Input, Message, Record, Statement, Timer, Verdict,
 };
-use pyralog_guard::GuardError;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{BlockId, DurationMs, Height, Round};
+use pyralog_safety::guard::GuardError;
 
 use super::{Completion, World};
 use crate::block::{Block, BlockContent, FinalizedBlock};
@@ -183,7 +183,9 @@ impl<P: Protocol> World<'_, P> {
         let signed = match &mut running.guard {
             Some(guard) => {
                 if planned_crash.is_some() {
-                    process.guard_disk.fail_next(pyralog_disk::Fault::Sync);
+                    process
+                        .guard_disk
+                        .fail_next(pyralog_safety::disk::Fault::Sync);
                 }
                 guard.sign(statement.position(), &bytes, |bytes| {
                     keyring.sign(validator, bytes)

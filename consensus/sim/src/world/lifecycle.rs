@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use pyralog_consensus::{Input, Record, Start};
-use pyralog_disk::MemoryDisk;
-use pyralog_guard::Guard;
 use pyralog_primitives::Height;
 use pyralog_primitives::codec::Canonical;
-use pyralog_wal::{Recovered, Salt, Wal};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::Guard;
+use pyralog_safety::wal::{Recovered, Salt, Wal};
 
 use super::{Event, World};
 use crate::coverage::{FaultKind, Landmark};
@@ -190,7 +190,9 @@ impl<P: Protocol> World<'_, P> {
             return;
         };
         if let Some(running) = &mut process.running {
-            process.wal_disk.fail_next(pyralog_disk::Fault::Sync);
+            process
+                .wal_disk
+                .fail_next(pyralog_safety::disk::Fault::Sync);
             // This sync fails as planned, so the data stays unsynced.
             let _ = running.wal.sync();
         }

@@ -410,8 +410,8 @@ fn new_process<E>(id: usize, options: &Options, plan: &Plan) -> Process<E> {
         clock: Clock::new(Moment::default(), Clock::NORMAL_SPEED),
         rng: Rng::new(options.seed, Stream::Process(id)),
         planned_crash: None,
-        wal_disk: pyralog_disk::MemoryDisk::new(),
-        guard_disk: pyralog_disk::MemoryDisk::new(),
+        wal_disk: pyralog_safety::disk::MemoryDisk::new(),
+        guard_disk: pyralog_safety::disk::MemoryDisk::new(),
         chain: Vec::new(),
         bodies: std::collections::BTreeMap::new(),
     }

@@ -13,13 +13,13 @@ use std::sync::Arc;
 
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Engine, FreshProposal, Input, Verdict};
-use pyralog_disk::Disk;
 use pyralog_genesis::ConsensusKind;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::{TRANSACTION_BYTES_MAX, Transaction};
 use pyralog_primitives::{BlockId, DurationMs, Hash, Height, LeafIndex};
+use pyralog_safety::disk::Disk;
 
 use super::{Driver, Stage};
 use crate::candidates::{AddOutcome, BodyState, Candidate, Check, Fetch, Validity};

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 
 use pyralog_consensus::{Effect, Engine, Input, Message, Statement};
-use pyralog_disk::Disk;
 use pyralog_forks::LastFinal;
-use pyralog_guard::SigningRoot;
 use pyralog_primitives::BlockId;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Evidence, Vote, VoteKind};
-use pyralog_wal::WalError;
+use pyralog_safety::disk::Disk;
+use pyralog_safety::guard::SigningRoot;
+use pyralog_safety::wal::WalError;
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Warning};

@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Ed25519, Engine, Tick};
-use pyralog_disk::Disk;
 use pyralog_forks::{Draft, Effect, ForkEngine, Input, Message, Record};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::attestation::{Attestation, Link};
 use pyralog_primitives::block::{Block, Seal};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{BlockId, DurationMs, Height};
+use pyralog_safety::disk::Disk;
+use pyralog_safety::wal::WalError;
 use pyralog_sync::SyncMessage;
-use pyralog_wal::WalError;
 
 use super::sync::SERVED_BYTES_MIN;
 use super::{Driver, Stage, TimerKind};

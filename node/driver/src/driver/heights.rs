@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Engine, Input, Record, Start, verify_certificate};
-use pyralog_disk::Disk;
 use pyralog_forks::LastFinal;
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{Height, Round};
+use pyralog_safety::disk::Disk;
 
 use super::{Driver, HeightContext, NON_DURABLE_COUNT_MAX, Stage, TimerKind};
 use crate::discarded_rounds::DiscardedRounds;
@@ -222,7 +222,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             .filter_map(|record| match record {
                 Record::Intent(statement) => {
                     let bytes = statement.sign_bytes(self.settings.genesis);
-                    let root = pyralog_guard::SigningRoot::of_message(&bytes);
+                    let root = pyralog_safety::guard::SigningRoot::of_message(&bytes);
                     Some((statement.position(), root))
                 }
                 _ => None,

@@ -1,10 +1,10 @@
 //! Receives consensus messages and verifies them in batches.
 
 use pyralog_consensus::{Engine, Input, Message};
-use pyralog_disk::Disk;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{BlockId, Height, Signature};
+use pyralog_safety::disk::Disk;
 
 use super::{Driver, Stage};
 use crate::error::Violation;

@@ -16,11 +16,11 @@
 use std::collections::BTreeMap;
 
 use pyralog_consensus::Engine;
-use pyralog_disk::Disk;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{BlockId, Height, LeafIndex, ShortId, SignedTransactionId};
+use pyralog_safety::disk::Disk;
 
 use super::Driver;
 use super::blocks::REQUEST_TRANSACTION_COUNT_MAX;

@@ -1,8 +1,8 @@
 //! Startup sync: a starting node catches up with the chain before its first vote.
 
 use pyralog_consensus::{Engine, Tick};
-use pyralog_disk::Disk;
 use pyralog_primitives::{DurationMs, TimestampMs};
+use pyralog_safety::disk::Disk;
 
 use super::{Driver, STATUS_TIMEOUT, TimerKind};
 use crate::error::Halt;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use pyralog_consensus::{Engine, Input};
-use pyralog_disk::Disk;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::{BlockCount, ByteCount, DurationMs, Height};
+use pyralog_safety::disk::Disk;
 use pyralog_sync::{
     BlocksResponse, KnownValidators, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse,
 };

@@ -1,10 +1,10 @@
 //! Full logs and their content after a restart.
 
 use pyralog_consensus::Statement;
-use pyralog_disk::MemoryDisk;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Round};
-use pyralog_wal::LOG_BYTES_MAX;
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::wal::LOG_BYTES_MAX;
 
 use super::*;
 use crate::candidates::tests::{block, long_transaction};
@@ -73,7 +73,7 @@ fn sync_makes_the_log_of_the_previous_height_durable_too() {
     logs.append(Entry::Record(&intent(1))).unwrap();
     logs.sync().unwrap();
     for disk in &disks {
-        disk.crash(pyralog_disk::Crash::Lost);
+        disk.crash(pyralog_safety::disk::Crash::Lost);
     }
     let mut again = ConsensusLogs::open(disks, Salt::default()).unwrap();
     for (height, round) in [(Height::FIRST, 0), (second, 1)] {

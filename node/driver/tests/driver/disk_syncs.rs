@@ -1,12 +1,12 @@
 //! Disk syncs: earlier log entries are durable before a message is signed or sent.
 
 use pyralog_consensus::{Effect, Input, Message, Record, Statement};
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::{NetworkMessage, Recipients, Warning};
 use pyralog_genesis::ConsensusKind;
-use pyralog_guard::Guard;
 use pyralog_primitives::Round;
 use pyralog_primitives::vote::VoteKind;
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::Guard;
 
 use crate::block_builder::BlockBuilder;
 use crate::blocks::{build_block, compact, propose};

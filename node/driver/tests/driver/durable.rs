@@ -2,15 +2,15 @@
 //! leave.
 
 use pyralog_consensus::{Message, Position, Record, Statement};
-use pyralog_disk::MemoryDisk;
 use pyralog_genesis::{ConsensusKind, Genesis};
-use pyralog_guard::{Guard, SigningRoot};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Height};
-use pyralog_wal::{Salt, Wal};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::{Guard, SigningRoot};
+use pyralog_safety::wal::{Salt, Wal};
 
 /// An entry of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use pyralog_consensus::{Engine, Message, Record, Statement};
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::{NetworkMessage, Warning};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, Height};
+use pyralog_safety::disk::MemoryDisk;
 
 use crate::durable::{Entry, durable_entries};
 use crate::network::{ALL_MESSAGES, Network};

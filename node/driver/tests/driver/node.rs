@@ -7,14 +7,12 @@ use std::sync::Arc;
 
 use pyralog_chain::{Application, Tip};
 use pyralog_consensus::{Engine, Tick};
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::{
     BlockMessage, BlockTemplate, Command, ConsensusLogs, DiscardedRounds, Driver, Event, Executor,
     FoundTransaction, HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt, Settings,
     Violation, Warning,
 };
 use pyralog_genesis::Genesis;
-use pyralog_guard::Guard;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::List;
@@ -22,6 +20,8 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{BlockId, Height, ShortId, SignedTransactionId, StateRoot, TimestampMs};
+use pyralog_safety::disk::MemoryDisk;
+use pyralog_safety::guard::Guard;
 use pyralog_sync::FinalBlocks;
 
 use crate::durable::{Entry, check_durable, durable_entries};

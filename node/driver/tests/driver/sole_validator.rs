@@ -1,10 +1,10 @@
 //! The only validator of a network: no other node can continue the chain.
 
 use pyralog_consensus::Engine;
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::Warning;
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::Address;
+use pyralog_safety::disk::MemoryDisk;
 use pyralog_solo::Solo;
 
 use crate::network::{ALL_MESSAGES, Network};

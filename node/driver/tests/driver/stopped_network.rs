@@ -2,10 +2,10 @@
 //! repeatedly.
 
 use pyralog_consensus::Engine;
-use pyralog_disk::MemoryDisk;
 use pyralog_driver::{ConsensusLogs, Salt};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::{Address, Height};
+use pyralog_safety::disk::MemoryDisk;
 
 use crate::durable;
 use crate::network::{MessageFilter, Network};

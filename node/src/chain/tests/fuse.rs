@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use pyralog_consensus::{Message, Position, Statement};
-use pyralog_disk::{Disk, DiskError, DiskOperation};
 use pyralog_driver::NetworkMessage;
 use pyralog_p2p::{BroadcastOutcome, Channel, Endpoint, Event, Network, PeerId, SendError};
 use pyralog_primitives::{Address, ByteCount};
+use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 
 /// Counter of writes and messages. At zero, all further ones fail, as if the process had
 /// been killed.

@@ -13,7 +13,6 @@ use pyralog_genesis::{
     Account, Consensus, ConsensusKind, Genesis, GenesisParts, GenesisValidator, Parameters,
     RoundTiming,
 };
-use pyralog_guard::{Guard, guard_path};
 use pyralog_p2p::{Channel, MemoryNetwork, PeerId};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{List, Version};
@@ -22,6 +21,7 @@ use pyralog_primitives::{
     Amount, ByteCount, DurationMs, Height, Nonce, SecretKey, SignBytes, TimestampMs,
 };
 use pyralog_replica::Replica;
+use pyralog_safety::guard::{Guard, guard_path};
 use pyralog_store::{Options, Store};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;

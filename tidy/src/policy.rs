@@ -13,8 +13,10 @@ pub(crate) enum Component {
     Genesis,
     Zk,
     Consensus,
-    /// Consensus engines and the simulator.
+    /// Consensus engines.
     Engine,
+    /// Simulator of engines; any crate may use it in tests.
+    Sim,
     /// Signing guard and write-ahead log, which the command line uses too.
     Safety,
     /// File implementation of the disk interface; not pure.
@@ -48,7 +50,8 @@ pub(crate) enum Component {
 
 use Component::{
     Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Lock,
-    Node, P2p, Primitives, Records, Replica, Safety, Sql, TestSupport, Testnet, Tidy, Tree, Zk,
+    Node, P2p, Primitives, Records, Replica, Safety, Sim, Sql, TestSupport, Testnet, Tidy, Tree,
+    Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
@@ -66,6 +69,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Zk,
     Consensus,
     Engine,
+    Sim,
     Safety,
     Files,
     P2p,
@@ -100,10 +104,9 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Engine,
         &[Primitives, Genesis, Consensus, Safety],
     ),
-    ("consensus/council", TestSupport, &[Primitives, Consensus]),
     (
         "consensus/sim",
-        Engine,
+        Sim,
         &[Primitives, Consensus, Engine, Safety],
     ),
     ("consensus/*", Engine, &[Primitives, Consensus]),
@@ -188,7 +191,7 @@ impl Policy {
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        other == TestSupport || self.may_use(other)
+        matches!(other, Sim | TestSupport) || self.may_use(other)
     }
 
     /// Reports whether the crate is pure: no async, clock, randomness, hash maps or IO.
@@ -201,6 +204,7 @@ impl Policy {
                 | Zk
                 | Consensus
                 | Engine
+                | Sim
                 | Safety
                 | Tree
                 | Records

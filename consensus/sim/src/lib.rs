@@ -47,6 +47,7 @@ mod process;
 mod protocol;
 mod queue;
 mod rng;
+pub mod scripted;
 mod simulation;
 mod statements;
 mod time;

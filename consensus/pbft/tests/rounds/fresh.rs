@@ -1,10 +1,10 @@
 //! Proposals that some validators reject although their blocks are valid.
 
 use pyralog_consensus::{FreshProposal, Message};
-use pyralog_council::{Council, is_vote};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::{Council, is_vote};
 
 use crate::pbft;
 

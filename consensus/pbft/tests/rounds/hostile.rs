@@ -1,10 +1,10 @@
 //! Messages of faulty validators, and their effects.
 
 use pyralog_consensus::{Engine, Message, QuorumCertificate, ViewChange};
-use pyralog_council::{Council, GENESIS, HEIGHT};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::vote::{Evidence, Prepared, VoteKind};
 use pyralog_primitives::{BlockId, Hash, Round};
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT};
 
 use crate::pbft;
 

@@ -9,8 +9,8 @@
 use pyralog_consensus::Message;
 use pyralog_primitives::vote::VoteKind;
 
-use pyralog_council::Council;
 use pyralog_pbft::Pbft;
+use pyralog_sim::scripted::Council;
 
 use crate::pbft;
 

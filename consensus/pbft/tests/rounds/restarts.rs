@@ -4,8 +4,8 @@ use pyralog_consensus::{Abstention, Message, Record, Statement};
 use pyralog_primitives::Round;
 use pyralog_primitives::vote::VoteKind;
 
-use pyralog_council::{Council, is_vote};
 use pyralog_pbft::Pbft;
+use pyralog_sim::scripted::{Council, is_vote};
 
 use crate::pbft;
 

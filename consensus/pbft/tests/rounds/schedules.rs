@@ -7,7 +7,7 @@ use pyralog_pbft::Pbft;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Round, VotingPower};
 
-use pyralog_council::{Council, GENESIS, HEIGHT, is_in_round, is_vote};
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT, is_in_round, is_vote};
 
 use crate::{pbft, settings};
 

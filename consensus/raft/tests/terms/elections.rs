@@ -1,9 +1,9 @@
 //! Election timeouts and leader votes.
 
 use pyralog_consensus::{Input, Start, Timer};
-use pyralog_council::{Council, HEIGHT};
 use pyralog_primitives::Round;
 use pyralog_raft_engine::Raft;
+use pyralog_sim::scripted::{Council, HEIGHT};
 
 use crate::{
     SETTINGS, assert_decided, first_block, is_leader_vote, is_proposal, lose_all, proposals,

@@ -1,10 +1,10 @@
 //! Full nodes, other heights, other engines and floods of messages.
 
 use pyralog_consensus::{Effect, Engine, Input, Message, Start, Tick, Timer, Verdict};
-use pyralog_council::{Council, HEIGHT};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Hash, Height, Round};
 use pyralog_raft_engine::Raft;
+use pyralog_sim::scripted::{Council, HEIGHT};
 
 use crate::{assert_decided, first_block, lose_all, raft, started};
 

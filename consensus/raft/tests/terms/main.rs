@@ -8,10 +8,10 @@ mod replication;
 mod restarts;
 
 use pyralog_consensus::{Message, Statement};
-use pyralog_council::Council;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{Address, BlockId, DurationMs};
 use pyralog_raft_engine::{Raft, Settings};
+use pyralog_sim::scripted::Council;
 
 const SETTINGS: Settings = Settings {
     block_interval: DurationMs::new(10_000),

@@ -1,10 +1,10 @@
 //! Proposals, acknowledgements and commits.
 
 use pyralog_consensus::{FreshProposal, Input, Message, Timer};
-use pyralog_council::{Council, HEIGHT, is_vote};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Round, SecretKey};
 use pyralog_raft_engine::Raft;
+use pyralog_sim::scripted::{Council, HEIGHT, is_vote};
 
 use crate::{
     assert_decided, first_block, is_leader_vote, is_proposal, proposals, started, term, unstarted,

@@ -1,10 +1,10 @@
 //! Late decisions, decisions by certificate, and conflicting decisions.
 
 use pyralog_consensus::{Ed25519, Input, Step, verify_certificate};
-use pyralog_council::{Council, GENESIS};
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::{Council, GENESIS};
 use pyralog_tendermint::Tendermint;
 
 use crate::{
@@ -196,7 +196,7 @@ fn validator_decides_from_late_messages_in_any_order() {
     deliver_proposal(&mut council, &[slow], 0, value, None);
     assert_eq!(council.decisions().get(&slow), Some(&value));
     let certificate = council.seats[slow].decision.as_ref().unwrap();
-    assert_eq!(certificate.height(), pyralog_council::HEIGHT);
+    assert_eq!(certificate.height(), pyralog_sim::scripted::HEIGHT);
     assert!(
         council.seats[slow]
             .signed

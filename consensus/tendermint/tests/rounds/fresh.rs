@@ -2,9 +2,9 @@
 //! validators reject although their blocks are valid.
 
 use pyralog_consensus::{FreshProposal, Message};
-use pyralog_council::{Council, is_vote};
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::{Council, is_vote};
 use pyralog_tendermint::Tendermint;
 
 use crate::{

@@ -6,11 +6,11 @@ use pyralog_consensus::{
     EARLY_MESSAGE_COUNT_MAX, Ed25519, Effect, Engine, Input, Message, Proposal, Start, Statement,
     Step, Tick, Timer, Verdict, verify_certificate,
 };
-use pyralog_council::{Council, GENESIS, HEIGHT};
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::vote::VoteKind::{self, Precommit, Prevote};
 use pyralog_primitives::vote::{SignedProposal, VotedValue};
 use pyralog_primitives::{BlockId, Height, Round, SignBytes};
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT};
 use pyralog_tendermint::Tendermint;
 
 use crate::{block, tendermint};

@@ -1,10 +1,10 @@
 //! A lock that one validator has not seen.
 
 use pyralog_consensus::{Message, Step};
-use pyralog_council::Council;
 use pyralog_primitives::Round;
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::vote::{Evidence, Offence};
+use pyralog_sim::scripted::Council;
 
 use crate::{
     block, deliver_proposal, deliver_votes, drop_messages, has_timer, proposal_of, proposer_of,
@@ -80,7 +80,7 @@ fn validator_accepts_a_hidden_lock_by_its_certificate() {
     let offences = council.seats[own].evidence.iter().map(Evidence::offence);
     let expected = Offence {
         validator: council.address(faulty),
-        height: pyralog_council::HEIGHT,
+        height: pyralog_sim::scripted::HEIGHT,
         round: Round::FIRST,
         kind: Prevote,
     };

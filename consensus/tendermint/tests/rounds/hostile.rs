@@ -1,9 +1,9 @@
 //! Messages of faulty validators, and their effects.
 
 use pyralog_consensus::{Engine, Message, Proposal};
-use pyralog_council::{Council, GENESIS, HEIGHT};
 use pyralog_primitives::vote::{Evidence, VoteKind};
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT};
 use pyralog_tendermint::Tendermint;
 
 use crate::{block, proposer_of, tendermint};

@@ -1,9 +1,9 @@
 //! The lines of the paper that lock and unlock a validator.
 
 use pyralog_consensus::Step;
-use pyralog_council::Council;
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::Council;
 use pyralog_tendermint::Tendermint;
 
 use crate::{

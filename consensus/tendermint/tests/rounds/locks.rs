@@ -1,9 +1,9 @@
 //! Locks: a quorum of prevotes binds a validator, and a later quorum releases it.
 
 use pyralog_consensus::Message;
-use pyralog_council::Council;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, Round};
+use pyralog_sim::scripted::Council;
 use pyralog_tendermint::Tendermint;
 
 use crate::{proposer_of, tendermint};

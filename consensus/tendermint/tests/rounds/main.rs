@@ -56,9 +56,9 @@ mod steps;
 mod thresholds;
 
 use pyralog_consensus::{Message, Proposal, Statement, Step, Timer};
-use pyralog_council::{Council, HEIGHT};
 use pyralog_primitives::vote::{VoteKind, VotedValue};
 use pyralog_primitives::{Address, BlockId, DurationMs, Hash, Round};
+use pyralog_sim::scripted::{Council, HEIGHT};
 use pyralog_tendermint::{Settings, Tendermint};
 
 fn tendermint(own: Option<Address>) -> Tendermint {

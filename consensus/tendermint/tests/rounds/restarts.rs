@@ -6,9 +6,9 @@ use pyralog_consensus::{
     Abstention, Ed25519, Effect, Engine, Input, Message, Proposal, Record, Start, Statement, Step,
     Tick, Verdict,
 };
-use pyralog_council::{Council, GENESIS, HEIGHT};
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
 use pyralog_primitives::{BlockId, Hash, Round};
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT};
 use pyralog_tendermint::Tendermint;
 
 use crate::{deliver_proposal, deliver_votes, drop_messages, proposer_of, tendermint, vote_of};

@@ -5,9 +5,9 @@ use std::cell::RefCell;
 use pyralog_consensus::{
     Ed25519, Effect, Engine, Input, Message, Start, Step, Tick, Timer, Verdict,
 };
-use pyralog_council::{Council, GENESIS, HEIGHT, is_vote};
 use pyralog_primitives::Round;
 use pyralog_primitives::vote::VoteKind;
+use pyralog_sim::scripted::{Council, GENESIS, HEIGHT, is_vote};
 
 use crate::{proposer_of, tendermint};
 

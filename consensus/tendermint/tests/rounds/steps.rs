@@ -1,8 +1,8 @@
 //! The steps of a round, and the events that end them.
 
 use pyralog_consensus::{Message, Step};
-use pyralog_council::Council;
 use pyralog_primitives::vote::VoteKind::{Precommit, Prevote};
+use pyralog_sim::scripted::Council;
 
 use crate::{
     block, deliver_proposal, deliver_votes, drop_messages, has_timer, is_in_round, proposal_of,

@@ -1,8 +1,8 @@
 //! Voting power thresholds, observed by a validator with almost no power.
 
 use pyralog_consensus::Step;
-use pyralog_council::Council;
 use pyralog_primitives::vote::VoteKind::{self, Precommit, Prevote};
+use pyralog_sim::scripted::Council;
 use pyralog_tendermint::Tendermint;
 
 use crate::{block, deliver_proposal, deliver_votes, has_timer, tendermint, vote_of};

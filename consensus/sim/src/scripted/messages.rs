@@ -7,7 +7,7 @@ use pyralog_primitives::codec::List;
 use pyralog_primitives::vote::{Prepared, SignedProposal, Vote, VoteKind, VotedValue};
 use pyralog_primitives::{BlockId, Height, Round, SignBytes};
 
-use crate::council::{Council, GENESIS, HEIGHT};
+use crate::scripted::council::{Council, GENESIS, HEIGHT};
 
 impl<E: Engine> Council<E> {
     /// Signs a vote at the height, for a block or nil, whatever the validator has signed

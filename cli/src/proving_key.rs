@@ -6,7 +6,7 @@ use pyralog_api::StatementView;
 use pyralog_console::{Console, files};
 use pyralog_primitives::Hash;
 use pyralog_primitives::zk::{Groth16Proof, StatementId};
-use pyralog_setup::{
+use pyralog_prover::{
     Circuit, CircuitKey, DevCircuit, ImportError, KEY_FILE_BYTES_MAX, ProveError, import_zkey,
     unsafe_setup,
 };

@@ -154,7 +154,7 @@ pub(crate) fn stark_claim(bytes: &[u8]) {
     }
 }
 
-/// Circuit of the ceremony in `zk/setup`: `x³ + x + 5 = y` with a public y.
+/// Circuit of the ceremony in `zk/prover`: `x³ + x + 5 = y` with a public y.
 #[derive(Clone)]
 struct CubeCircuit(u64);
 
@@ -182,7 +182,7 @@ impl ConstraintSynthesizer<Fr> for CubeCircuit {
 /// that the verifier accepts.
 pub(crate) fn zkey(bytes: &[u8]) {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
-    if let Ok(key) = pyralog_setup::import_zkey(bytes, CubeCircuit(3), &mut rng) {
+    if let Ok(key) = pyralog_prover::import_zkey(bytes, CubeCircuit(3), &mut rng) {
         assert!(!key.is_unsafe());
         let proof = key
             .prove(CubeCircuit(4), &mut rng)

@@ -4,7 +4,7 @@ use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::rollup::{RollupBatch, RollupOperation, RollupOperations, RollupProof};
 use pyralog_primitives::zk::Groth16Proof;
 use pyralog_primitives::{LeafIndex, Signature};
-use pyralog_setup::{CircuitKey, ProveError};
+use pyralog_prover::{CircuitKey, ProveError};
 use pyralog_zk::rollup::{BatchWitness, RollupCircuit, SignerData, Transition};
 use pyralog_zk::stark;
 use rand_core::CryptoRng;

@@ -22,11 +22,11 @@ use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{
     Amount, ByteCount, Compute, DurationMs, Hash, LeafIndex, Nonce, RollupAccountId, TimestampMs,
 };
+use pyralog_prover::{DevCircuit, unsafe_setup};
 use pyralog_rollup::{
     InvalidState, Mempool, Prover, Rejection, RollupReplica, RollupReplicaUpdate,
     SignedTransaction, UnprovedBatch,
 };
-use pyralog_setup::{DevCircuit, unsafe_setup};
 use pyralog_zk::rollup::{NUMBER_LIMIT, RollupSigner, RollupSystem, TransitionError};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;

@@ -9,7 +9,7 @@ use pyralog_primitives::auction::AuctionAction;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{Groth16Proof, StatementId};
 use pyralog_primitives::{Amount, DurationMs, TimestampMs};
-use pyralog_setup::{CircuitKey, DevCircuit, unsafe_setup};
+use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::Units;

@@ -7,7 +7,7 @@ use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::zk::{
     FieldElement, Groth16Proof, ProofWithInputs, ShieldedKind, StatementId,
 };
-use pyralog_setup::{DevCircuit, unsafe_setup};
+use pyralog_prover::{DevCircuit, unsafe_setup};
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};
 use pyralog_zk::stark::{StarkClaim, TreeDigest};
 use rand_chacha::ChaCha8Rng;

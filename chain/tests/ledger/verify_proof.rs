@@ -7,7 +7,7 @@ use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Groth16Proof, ProofWithInputs, StatementId};
 use pyralog_primitives::{Amount, Height};
-use pyralog_setup::{DevCircuit, unsafe_setup};
+use pyralog_prover::{DevCircuit, unsafe_setup};
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};

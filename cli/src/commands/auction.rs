@@ -9,7 +9,7 @@ use pyralog_primitives::auction::AuctionAction;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Groth16Proof, StatementId};
 use pyralog_primitives::{Amount, SecretKey};
-use pyralog_setup::DevCircuit;
+use pyralog_prover::DevCircuit;
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::Units;

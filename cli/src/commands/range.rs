@@ -12,10 +12,10 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::Hash;
 use pyralog_primitives::codec::{Canonical, DecodeError, List};
 use pyralog_primitives::zk::{Groth16Proof, ProofWithInputs};
+use pyralog_prover::DevCircuit;
 use pyralog_records::{
     Column, DisclosedField, DisclosedValue, DisclosedValues, ROW_PROOF_BYTES_MAX, RowProof,
 };
-use pyralog_setup::DevCircuit;
 use pyralog_sql::{cell_text, parse_cell};
 use pyralog_zk::column_range::{Bounds, ColumnRange, ColumnRangeCircuit};
 use pyralog_zk::groth16::{

@@ -35,7 +35,7 @@ use pyralog_primitives::zk::{
     ShieldedOutput, StatementId,
 };
 use pyralog_primitives::{Address, Amount, BlockCount, Hash, Height, LeafIndex, Nonce, SecretKey};
-use pyralog_setup::DevCircuit;
+use pyralog_prover::DevCircuit;
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 use zeroize::Zeroizing;

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use clap::ValueEnum;
-use pyralog_setup::DevCircuit;
+use pyralog_prover::DevCircuit;
 use pyralog_zk::stark::{AirId, OptionsId, PROVEN_BITS_MIN};
 use pyralog_zk::statement::{Statement, StatementId, System};
 use serde::{Deserialize, Serialize};

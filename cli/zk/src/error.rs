@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use pyralog_setup::{ImportError, KeyFileError};
+use pyralog_prover::{ImportError, KeyFileError};
 
 use crate::catalog::KnownStatement;
 use crate::claim::WitnessError;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use pyralog_primitives::text::{decode_hex, encode_hex};
-use pyralog_setup::{CircuitKey, DevCircuit, KEY_FILE_BYTES_MAX};
+use pyralog_prover::{CircuitKey, DevCircuit, KEY_FILE_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 

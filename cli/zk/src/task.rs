@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use pyralog_setup::{CircuitKey, ImportError, ProveError, import_zkey};
+use pyralog_prover::{CircuitKey, ImportError, ProveError, import_zkey};
 use pyralog_zk::column_range::ColumnRangeCircuit;
 use pyralog_zk::groth16::PROOF_BYTES;
 use pyralog_zk::progress::{ProgressCallback, Step};

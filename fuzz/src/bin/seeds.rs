@@ -104,8 +104,8 @@ fn seeds(decoder: &str) -> Vec<Vec<u8>> {
         "note_address" => vec![keys().viewing_key().address().encode().to_vec()],
         "stark_claim" => vec![[&[0; 72][..], &[16]].concat(), vec![0; 160], vec![0; 192]],
         "zkey" => vec![
-            include_bytes!("../../../zk/setup/testdata/cube.zkey").to_vec(),
-            include_bytes!("../../../zk/setup/testdata/cube-empty.zkey").to_vec(),
+            include_bytes!("../../../zk/prover/testdata/cube.zkey").to_vec(),
+            include_bytes!("../../../zk/prover/testdata/cube-empty.zkey").to_vec(),
         ],
         "stark_proof" => vec![stark_proof()],
         "time_lock" => {

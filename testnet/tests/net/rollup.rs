@@ -17,11 +17,11 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Amount, BlockCount, DurationMs, Hash, RollupAccountId, SecretKey};
+use pyralog_prover::{DevCircuit, unsafe_setup};
 use pyralog_rollup::{
     InvalidState, Mempool, Prover, RollupReplica, RollupReplicaUpdate, SignedTransaction,
     UnprovedBatch,
 };
-use pyralog_setup::{DevCircuit, unsafe_setup};
 use pyralog_testnet::program_path;
 use pyralog_zk::rollup::{RollupSigner, RollupSystem};
 use rand_chacha::ChaCha8Rng;

@@ -21,7 +21,7 @@ use pyralog_primitives::zk::{Groth16Proof, ShieldedKind, StatementId};
 use pyralog_primitives::{
     Amount, BlockCount, DurationMs, GenesisHash, Height, LeafIndex, Nonce, SecretKey,
 };
-use pyralog_setup::{CircuitKey, DevCircuit, unsafe_setup};
+use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_testnet::Account;
 use pyralog_testnet::net::{AcknowledgedTransaction, Net};
 use rand_chacha::ChaCha8Rng;

@@ -14,7 +14,7 @@ use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::zk::{Groth16Proof, ShieldedAction, ShieldedKind, StatementId};
 use pyralog_primitives::{Amount, ByteCount, Hash, LeafIndex};
-use pyralog_setup::{DevCircuit, unsafe_setup};
+use pyralog_prover::{DevCircuit, unsafe_setup};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 

@@ -6,8 +6,8 @@ use pyralog_genesis::format_time;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::{BlockCount, SecretKey};
+use pyralog_prover::DevCircuit;
 use pyralog_rollup::{Mempool, Prover, UnprovedBatch};
-use pyralog_setup::DevCircuit;
 use pyralog_zk::rollup::{RollupCircuit, RollupSystem};
 use serde_json::json;
 

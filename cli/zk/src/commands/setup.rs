@@ -1,6 +1,6 @@
 //! `pyralog-zk setup`: creates the development key of a statement.
 
-use pyralog_setup::unsafe_setup;
+use pyralog_prover::unsafe_setup;
 use pyralog_zk::groth16::{KeyHash, UNSAFE_CHAIN_PREFIX};
 use serde::Serialize;
 

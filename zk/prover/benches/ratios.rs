@@ -20,7 +20,7 @@ use pyralog_measure::{
 use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::zk::{CompactAction, Groth16Proof, ShieldedKind, StatementId};
 use pyralog_primitives::{Amount, GenesisHash, Hash, Height, PublicKey, VotingPower};
-use pyralog_setup::{CircuitKey, DevCircuit, unsafe_setup};
+use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_zk::eddsa::AttestationSecret;
 use pyralog_zk::groth16::{BATCH_COUNT_MAX, Claim, KeyHash, Proof, VerifyingKey};
 use pyralog_zk::quorum::{

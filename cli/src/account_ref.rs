@@ -9,8 +9,8 @@ use std::str::FromStr;
 
 use pyralog_genesis::ChainId;
 use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
-use pyralog_notes::ShieldedAddress;
 use pyralog_primitives::{Address, AddressError, SecretKey};
+use pyralog_prover::notes::ShieldedAddress;
 
 use crate::error::CliError;
 use crate::key_name::{KeyName, KeyNameError};

@@ -4,9 +4,9 @@ use ark_bn254::Fr;
 use ark_relations::gr1cs::{
     ConstraintSynthesizer, ConstraintSystemRef, LinearCombination, SynthesisError, Variable,
 };
-use pyralog_notes::{Keys, ShieldedAddress, WalletSeed, decrypt_note};
 use pyralog_primitives::zk::{FieldElement, NoteCiphertext, ShieldedOutput};
 use pyralog_primitives::{Height, LeafIndex, TimestampMs};
+use pyralog_prover::notes::{Keys, ShieldedAddress, WalletSeed, decrypt_note};
 use pyralog_timelock::TimeLock;
 use pyralog_zk::eddsa::{Attestation, AttestationKey};
 use pyralog_zk::groth16::{KeyHash, Proof, PublicInput, VerifyingKey};

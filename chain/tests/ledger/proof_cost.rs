@@ -1,12 +1,12 @@
 //! CPU time of blocks with proofs, to compare with the compute that they are charged.
 
-use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::Amount;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::zk::{
     FieldElement, Groth16Proof, ProofWithInputs, ShieldedKind, StatementId,
 };
+use pyralog_prover::notes::{Payment, Wallet, WalletSeed};
 use pyralog_prover::{DevCircuit, unsafe_setup};
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};
 use pyralog_zk::stark::{StarkClaim, TreeDigest};

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use pyralog_notes::ShieldedAddress;
 use pyralog_primitives::Amount;
+use pyralog_prover::notes::ShieldedAddress;
 
 use super::{PasswordSource, ProvingKeySource, SendOptions, parse_amount};
 use crate::account_ref::AccountRef;

@@ -21,10 +21,6 @@ use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_console::files::{Access, StagedFile};
 use pyralog_console::{Row, format_rows, format_table};
-use pyralog_notes::{
-    IncomingViewingKey, Keys, Payment, ScanError, ShieldedAddress, SpendError, UnprovedTransfer,
-    ViewingKeyError, Wallet, WalletSeed, decrypt_note,
-};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::chain_proof::Claim;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -36,6 +32,10 @@ use pyralog_primitives::zk::{
 };
 use pyralog_primitives::{Address, Amount, BlockCount, Hash, Height, LeafIndex, Nonce, SecretKey};
 use pyralog_prover::DevCircuit;
+use pyralog_prover::notes::{
+    IncomingViewingKey, Keys, Payment, ScanError, ShieldedAddress, SpendError, UnprovedTransfer,
+    ViewingKeyError, Wallet, WalletSeed, decrypt_note,
+};
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 use zeroize::Zeroizing;

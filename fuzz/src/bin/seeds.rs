@@ -7,7 +7,6 @@ use ark_bn254::Fr;
 use pyralog_driver::{BlockMessage, CompactBlock};
 use pyralog_fuzz::proofs::{digest, headers, keys, records};
 use pyralog_fuzz::{DECODERS, STATEMENTS, connection, statements, values};
-use pyralog_notes::encrypt_note;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -18,6 +17,7 @@ use pyralog_primitives::tree_head::TreeHead;
 use pyralog_primitives::{
     GenesisHash, Hash, LeafCount, LeafIndex, PublicKey, SecretKey, Signature, TimestampMs,
 };
+use pyralog_prover::notes::encrypt_note;
 use pyralog_swarm::{Hello, ValidatorProof};
 use pyralog_sync::{FinalBlock, FinalBlocks, RequestId};
 use pyralog_tx_gossip::{BatchId, TxMessage};

@@ -12,7 +12,6 @@ use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::{ConsensusKind, Genesis, GenesisValidator};
 use pyralog_harness::scaled;
-use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};
@@ -21,6 +20,7 @@ use pyralog_primitives::zk::{Groth16Proof, ShieldedKind, StatementId};
 use pyralog_primitives::{
     Amount, BlockCount, DurationMs, GenesisHash, Height, LeafIndex, Nonce, SecretKey,
 };
+use pyralog_prover::notes::{Payment, Wallet, WalletSeed};
 use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_testnet::Account;
 use pyralog_testnet::net::{AcknowledgedTransaction, Net};

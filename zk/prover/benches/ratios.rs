@@ -17,9 +17,9 @@ use ark_std::rand::rngs::StdRng;
 use pyralog_measure::{
     Comparison, Limit, compare, compare_once_to_limit, compare_smaller_reference, compare_to_limit,
 };
-use pyralog_notes::{Payment, Wallet, WalletSeed};
 use pyralog_primitives::zk::{CompactAction, Groth16Proof, ShieldedKind, StatementId};
 use pyralog_primitives::{Amount, GenesisHash, Hash, Height, PublicKey, VotingPower};
+use pyralog_prover::notes::{Payment, Wallet, WalletSeed};
 use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_zk::eddsa::AttestationSecret;
 use pyralog_zk::groth16::{BATCH_COUNT_MAX, Claim, KeyHash, Proof, VerifyingKey};

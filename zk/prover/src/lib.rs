@@ -1,5 +1,5 @@
 //! Groth16 keys of circuits, for development or from a trusted setup, and proving with
-//! them.
+//! them. [`notes`] is the wallet that builds shielded transfers.
 //!
 //! Each Groth16 circuit needs its own key, and anybody who knows the secrets of its setup
 //! can forge proofs. So there are two kinds of keys:
@@ -41,6 +41,7 @@ mod circom;
 mod constraints;
 mod key;
 mod key_file;
+pub mod notes;
 mod r1cs;
 mod unsafe_setup;
 mod zkey;

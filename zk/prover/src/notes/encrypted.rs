@@ -21,8 +21,8 @@ use zeroize::Zeroizing;
 
 use ark_bn254::Fr;
 
-use crate::field::{FIELD_ELEMENT_BYTES, decode_field_element, encode_field_element};
-use crate::keys::{IncomingViewingKey, ShieldedAddress, shared_secret};
+use crate::notes::field::{FIELD_ELEMENT_BYTES, decode_field_element, encode_field_element};
+use crate::notes::keys::{IncomingViewingKey, ShieldedAddress, shared_secret};
 
 const KEY_BYTES: usize = 32;
 const AMOUNT_BYTES: usize = 8;
@@ -115,7 +115,7 @@ mod tests {
     use rand_core::SeedableRng;
 
     use super::*;
-    use crate::keys::{Keys, WalletSeed};
+    use crate::notes::keys::{Keys, WalletSeed};
 
     fn keys(seed: u8) -> Keys {
         Keys::new(&WalletSeed::new([seed; 32]))

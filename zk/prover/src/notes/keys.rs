@@ -12,7 +12,7 @@ use pyralog_zk::transfer::NoteHasher;
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use crate::field::{FIELD_ELEMENT_BYTES, decode_field_element, encode_field_element};
+use crate::notes::field::{FIELD_ELEMENT_BYTES, decode_field_element, encode_field_element};
 
 /// Length of an address in bytes: the owner, then the encryption key.
 pub const ADDRESS_BYTES: usize = FIELD_ELEMENT_BYTES + 32;

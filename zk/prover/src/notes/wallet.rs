@@ -16,10 +16,10 @@ use pyralog_zk::transfer::{
 };
 use rand_core::CryptoRng;
 
-use crate::encrypted::{EncryptError, decrypt_note, encrypt_note};
-use crate::field::random_field_element;
-use crate::keys::{Keys, ShieldedAddress, WalletSeed};
-use crate::tree::{MerklePath, NoteTree};
+use crate::notes::encrypted::{EncryptError, decrypt_note, encrypt_note};
+use crate::notes::field::random_field_element;
+use crate::notes::keys::{Keys, ShieldedAddress, WalletSeed};
+use crate::notes::tree::{MerklePath, NoteTree};
 
 /// Unspent note of the wallet.
 #[derive(Clone, Copy)]

@@ -7,7 +7,7 @@ use ark_relations::gr1cs::{
 use pyralog_primitives::zk::{FieldElement, NoteCiphertext, ShieldedOutput};
 use pyralog_primitives::{Height, LeafIndex, TimestampMs};
 use pyralog_prover::notes::{Keys, ShieldedAddress, WalletSeed, decrypt_note};
-use pyralog_timelock::TimeLock;
+use pyralog_work::timelock::TimeLock;
 use pyralog_zk::eddsa::{Attestation, AttestationKey};
 use pyralog_zk::groth16::{KeyHash, Proof, PublicInput, VerifyingKey};
 use pyralog_zk::stark::append::{self, LogHead, Record, Sequence};

@@ -109,7 +109,7 @@ fn seeds(decoder: &str) -> Vec<Vec<u8>> {
         ],
         "stark_proof" => vec![stark_proof()],
         "time_lock" => {
-            let hex = include_str!("../../../zk/timelock/testdata/lock-v1.hex");
+            let hex = include_str!("../../../zk/work/testdata/lock-v1.hex");
             vec![bytes(&Value::from(hex.trim()))]
         }
         "text" => [

@@ -1,5 +1,6 @@
 //! Client puzzles: a server issues a challenge before it serves a costly request ([`Challenger`]), and
-//! the client searches for a solution ([`Search`]).
+//! the client searches for a solution ([`Search`]). [`timelock`] has the puzzle that cannot be solved in
+//! parallel.
 //!
 //! Invariants:
 //! - the solution of a challenge is bound to network, client, subject, target, expiry and a nonce
@@ -29,6 +30,7 @@ mod puzzle;
 mod replay;
 mod search;
 mod target;
+pub mod timelock;
 
 pub use challenge::{
     CHECK_COMPRESSIONS, Challenge, Challenger, ChallengerSecret, ClientId, LIFETIME_MAX,

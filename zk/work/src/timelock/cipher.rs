@@ -11,7 +11,7 @@ use crypto_bigint::U2048;
 use pyralog_primitives::Domain;
 use zeroize::Zeroizing;
 
-use crate::modulus::number_bytes;
+use crate::timelock::modulus::number_bytes;
 
 const NONCE: [u8; 12] = [0; 12];
 

@@ -8,10 +8,10 @@ use crypto_primes::{Flavor, random_prime};
 use rand_core::CryptoRng;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use crate::cipher::encrypt;
-use crate::error::SealError;
-use crate::lock::{PAYLOAD_BYTES_MAX, Squarings, TimeLock, encode_header};
-use crate::modulus::Modulus;
+use crate::timelock::cipher::encrypt;
+use crate::timelock::error::SealError;
+use crate::timelock::lock::{PAYLOAD_BYTES_MAX, Squarings, TimeLock, encode_header};
+use crate::timelock::modulus::Modulus;
 
 /// Each prime has half the bits of the modulus.
 const PRIME_BITS: u32 = U1024::BITS;

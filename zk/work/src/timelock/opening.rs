@@ -1,9 +1,9 @@
 //! Opening of time-locks: repeated squaring in steps.
 
-use crate::cipher::decrypt;
-use crate::error::OpenError;
-use crate::lock::{Squarings, TimeLock};
-use crate::modulus::Residue;
+use crate::timelock::cipher::decrypt;
+use crate::timelock::error::OpenError;
+use crate::timelock::lock::{Squarings, TimeLock};
+use crate::timelock::modulus::Residue;
 
 /// Progress of an opening.
 #[derive(Clone, Debug, PartialEq, Eq)]

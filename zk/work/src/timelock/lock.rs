@@ -10,8 +10,8 @@ use std::fmt;
 
 use crypto_bigint::U2048;
 
-use crate::error::DecodeError;
-use crate::modulus::{MODULUS_BYTES, Modulus, number_bytes};
+use crate::timelock::error::DecodeError;
+use crate::timelock::modulus::{MODULUS_BYTES, Modulus, number_bytes};
 
 /// Maximum payload length. Too high: locks serve as file storage. Too low: a key does not
 /// fit.

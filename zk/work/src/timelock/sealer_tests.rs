@@ -5,7 +5,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use super::*;
-use crate::{DecodeError, OpenError, Opening, Progress, SQUARING_COUNT_MAX};
+use crate::timelock::{DecodeError, OpenError, Opening, Progress, SQUARING_COUNT_MAX};
 
 const PAYLOAD: &[u8] = b"not before tomorrow";
 
@@ -49,7 +49,7 @@ fn repeated_squaring_of_the_base_gives_the_key() {
         let square: U4096 = reached.concatenating_square();
         reached = square.rem(&modulus).resize();
     }
-    let payload = crate::cipher::decrypt(&lock.header(), &reached, &lock.ciphertext);
+    let payload = crate::timelock::cipher::decrypt(&lock.header(), &reached, &lock.ciphertext);
     assert_eq!(payload.as_deref(), Some(PAYLOAD));
 }
 
@@ -227,7 +227,7 @@ fn each_format_error_has_its_own_variant() {
         TimeLock::decode(short),
         Err(DecodeError::Length { min, found })
     );
-    let long = vec![1; crate::LOCK_BYTES_MAX + 1];
+    let long = vec![1; crate::timelock::LOCK_BYTES_MAX + 1];
     assert!(matches!(
         TimeLock::decode(&long),
         Err(DecodeError::Length { .. })

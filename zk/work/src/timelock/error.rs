@@ -1,6 +1,6 @@
 //! Errors of time-locks, with who must act.
 
-use crate::lock::{LOCK_BYTES_MAX, PAYLOAD_BYTES_MAX, SQUARING_COUNT_MAX, Squarings};
+use crate::timelock::lock::{LOCK_BYTES_MAX, PAYLOAD_BYTES_MAX, SQUARING_COUNT_MAX, Squarings};
 
 /// Reason why sealing failed. The caller must change its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

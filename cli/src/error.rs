@@ -9,6 +9,8 @@ use pyralog_api::Cursor;
 use pyralog_console::ConsoleError;
 use pyralog_genesis::{GenesisError, ParameterError, Problem};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
+use pyralog_light::timestamp::CertificateFileError;
+use pyralog_light::witness::{LogFull, Malformed, SubmissionError};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::DecodeError;
 use pyralog_primitives::governance::Release;
@@ -16,8 +18,6 @@ use pyralog_primitives::{
     Address, Amount, BadSignature, GenesisHash, Hash, Height, RulesVersion, WeakKey,
 };
 use pyralog_safety::guard::{ImportError, InterchangeError};
-use pyralog_timestamp::CertificateFileError;
-use pyralog_witness::{LogFull, Malformed, SubmissionError};
 
 use crate::commands::auction::AuctionError;
 use crate::commands::evidence::EvidenceFileError;

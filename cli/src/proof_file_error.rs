@@ -1,10 +1,10 @@
 //! Reasons to reject a proof file, and which party not to trust.
 
+use pyralog_light::timestamp::TimestampError;
+use pyralog_light::witness::TlogProofError;
 use pyralog_primitives::chain_proof::ChainProofError;
 use pyralog_primitives::codec::DecodeError;
 use pyralog_records::{AnchorError, RowProofError};
-use pyralog_timestamp::TimestampError;
-use pyralog_witness::TlogProofError;
 use serde::Serialize;
 
 /// Magic bytes of a proof file, followed by two bytes of version.

@@ -129,8 +129,6 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Chain,
         &[Primitives, Genesis, Zk, Tree, Chain],
     ),
-    ("chain/timestamp", Chain, &[Primitives]),
-    ("chain/witness", Chain, &[Primitives, Chain]),
     ("node/api", Api, &[Primitives, Genesis, Zk, Chain]),
     ("node/config", Config, &[Primitives]),
     (

@@ -1,7 +1,7 @@
 //! Light client: verifies headers, and proofs against them, without executing blocks.
 //!
 //! The protocol is that of `CometBFT`. It needs only headers, certificates and validator sets, so it is the
-//! same for all consensus engines.
+//! same for all consensus engines. [`timestamp`] and [`witness`] verify statements of outsiders about headers.
 //!
 //! | step | function | file |
 //! |---|---|---|
@@ -25,7 +25,9 @@
 mod client;
 mod detector;
 mod provider;
+pub mod timestamp;
 mod verifier;
+pub mod witness;
 
 pub use client::{LightClient, LightError};
 pub use detector::Divergence;

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use hyper::Uri;
+use pyralog_light::witness::{LogKey, WitnessKey};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{Hash, LeafIndex, TransactionId};
-use pyralog_witness::{LogKey, WitnessKey};
 
 use super::{ProvingKeySource, SendOptions, ServeLight, SyncOptions, TrustOptions};
 use crate::account_ref::AccountRef;

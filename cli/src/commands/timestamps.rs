@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use hyper::Uri;
 use pyralog_genesis::format_time;
+use pyralog_light::timestamp::{
+    CERTIFICATE_FILE_BYTES_MAX, RESPONSE_BYTES_MAX, Timestamp, TimestampedHeaders,
+    TrustedCertificates,
+};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{Hash, TimestampMs};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
-use pyralog_timestamp::{
-    CERTIFICATE_FILE_BYTES_MAX, RESPONSE_BYTES_MAX, Timestamp, TimestampedHeaders,
-    TrustedCertificates,
-};
 use serde::Serialize;
 
 use super::proofs::write_file;

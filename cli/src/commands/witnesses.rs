@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 
 use hyper::Uri;
 use pyralog_genesis::format_time;
-use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
-use pyralog_records::ROW_PROOF_BYTES_MAX;
-use pyralog_timestamp::TimestampedHeaders;
-use pyralog_witness::{
+use pyralog_light::timestamp::TimestampedHeaders;
+use pyralog_light::witness::{
     LOG_FILE_BYTES_MAX, Log, LogSigningKey, Malformed, Policy, RESPONSE_BYTES_MAX, SignatureLine,
     SignedCheckpoint, Submission, TLOG_PROOF_BYTES_MAX, TlogProof, TlogProofError,
 };
+use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
+use pyralog_records::ROW_PROOF_BYTES_MAX;
 use serde::Serialize;
 use zeroize::Zeroizing;
 

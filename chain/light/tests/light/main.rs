@@ -6,3 +6,5 @@ mod attacks;
 mod fixtures;
 mod model_traces;
 mod skipping;
+mod timestamps;
+mod witnesses;

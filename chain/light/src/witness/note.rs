@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::malformed::{Malformed, decode_base64, encode_base64};
+use crate::witness::malformed::{Malformed, decode_base64, encode_base64};
 
 /// Maximum length of a key name. Too low: a log or witness with a long name is rejected. Too high:
 /// a name does not fit into an error message.

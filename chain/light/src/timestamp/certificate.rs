@@ -10,8 +10,8 @@ use x509_cert::der::Decode;
 use x509_cert::der::asn1::ObjectIdentifier;
 use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage};
 
-use crate::algorithm::SIGNATURE_ALGORITHMS;
-use crate::error::TimestampError;
+use crate::timestamp::algorithm::SIGNATURE_ALGORITHMS;
+use crate::timestamp::error::TimestampError;
 
 /// Maximum size of a file with certificates. Too low: it does not fit the certificates that an
 /// operating system trusts. Too high: a wrong file takes much memory.

@@ -3,14 +3,14 @@
 //! The file has one line for each entry: the SHA-256 hash of its headers in hexadecimal digits. So
 //! an operator can append, compare and search it with the usual tools.
 
+use crate::timestamp::TimestampedHeaders;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex};
-use pyralog_timestamp::TimestampedHeaders;
 
-use crate::checkpoint::SignedCheckpoint;
-use crate::key::LogSigningKey;
-use crate::malformed::Malformed;
-use crate::merkle::{consistency_proof, inclusion_proof, leaf_hash, root};
-use crate::proof::TlogProof;
+use crate::witness::checkpoint::SignedCheckpoint;
+use crate::witness::key::LogSigningKey;
+use crate::witness::malformed::Malformed;
+use crate::witness::merkle::{consistency_proof, inclusion_proof, leaf_hash, root};
+use crate::witness::proof::TlogProof;
 
 /// Maximum size of the file of a log, some 500,000 entries. Too low: the log ends, and another one
 /// must begin. Too high: a command needs much memory and time.

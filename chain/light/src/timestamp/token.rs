@@ -9,11 +9,11 @@ use sha2::{Digest, Sha256};
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
-use crate::algorithm::HashAlgorithm;
-use crate::certificate::{TrustedCertificates, check_purpose, name};
-use crate::error::TimestampError;
-use crate::message::{TimestampInfo, TimestampResponse, encode_request};
-use crate::signed_data::SignedData;
+use crate::timestamp::algorithm::HashAlgorithm;
+use crate::timestamp::certificate::{TrustedCertificates, check_purpose, name};
+use crate::timestamp::error::TimestampError;
+use crate::timestamp::message::{TimestampInfo, TimestampResponse, encode_request};
+use crate::timestamp::signed_data::SignedData;
 
 /// Maximum size of a response. Too low: one with many certificates is rejected. Too high: an
 /// authority can make clients use much memory.

@@ -1,6 +1,6 @@
 //! Submissions to a real witness: `litewitness` of `filippo.io/torchwood`.
 //!
-//! Run with `make t P=witness FLAGS=--run-ignored=only`, after `go install
+//! Run with `make t P=light FLAGS=--run-ignored=only`, after `go install
 //! filippo.io/torchwood/cmd/{litewitness,witnessctl}@v0.6.1`. The test writes the proof and the key
 //! in `testdata` again.
 
@@ -12,16 +12,16 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use pyralog_light::timestamp::TimestampedHeaders;
+use pyralog_light::witness::{
+    Log, LogSigningKey, Policy, SignatureLine, Submission, SubmissionError, TlogProof, WitnessKey,
+};
 use pyralog_primitives::block::Header;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{LeafIndex, TimestampMs};
-use pyralog_timestamp::TimestampedHeaders;
-use pyralog_witness::{
-    Log, LogSigningKey, Policy, SignatureLine, Submission, SubmissionError, TlogProof, WitnessKey,
-};
 
 fn headers(number: u64) -> TimestampedHeaders {
-    let header = include_bytes!("../../timestamp/testdata/block.header");
+    let header = include_bytes!("../testdata/block.header");
     let mut header = Header::decode(header).unwrap();
     header.time = TimestampMs::new(header.time.get() + number);
     TimestampedHeaders::new([&header])

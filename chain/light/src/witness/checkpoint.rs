@@ -4,9 +4,9 @@ use std::fmt;
 
 use pyralog_primitives::{Hash, LeafCount, TimestampMs};
 
-use crate::key::{LogKey, LogSigningKey, VerifierKey, WitnessKey};
-use crate::malformed::{Malformed, decode_hash, encode_base64};
-use crate::note::SignatureLine;
+use crate::witness::key::{LogKey, LogSigningKey, VerifierKey, WitnessKey};
+use crate::witness::malformed::{Malformed, decode_hash, encode_base64};
+use crate::witness::note::SignatureLine;
 
 /// Milliseconds of a second. Cosignatures contain seconds.
 const MILLISECONDS: u64 = 1000;

@@ -7,21 +7,21 @@ use std::num::NonZeroUsize;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use ed25519_dalek::{Signer, SigningKey};
-use pyralog_primitives::block::Header;
-use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
-use pyralog_timestamp::TimestampedHeaders;
-use pyralog_witness::{
+use pyralog_light::timestamp::TimestampedHeaders;
+use pyralog_light::witness::{
     Cosigned, Log, LogKey, LogSigningKey, Policy, SignatureLine, Submission, SubmissionError,
     TlogProof, TlogProofError, WitnessKey,
 };
+use pyralog_primitives::block::Header;
+use pyralog_primitives::codec::Canonical;
+use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use sha2::{Digest, Sha256};
 
 /// Time of the blocks, in seconds.
 const TIME: u64 = 1_800_000_000;
 
 fn headers(number: u64) -> TimestampedHeaders {
-    let header = include_bytes!("../../timestamp/testdata/block.header");
+    let header = include_bytes!("../../testdata/block.header");
     let mut header = Header::decode(header).unwrap();
     header.time = TimestampMs::new(TIME * 1000 + number);
     TimestampedHeaders::new([&header])

@@ -10,7 +10,7 @@ use rustls_pki_types::{
 use sha2::{Digest, Sha256, Sha384, Sha512};
 use x509_cert::der::asn1::ObjectIdentifier;
 
-use crate::error::TimestampError;
+use crate::timestamp::error::TimestampError;
 
 /// Minimum length of an RSA key. Too low: the key can be broken.
 const RSA_KEY_BYTES_MIN: usize = 2048 / 8;

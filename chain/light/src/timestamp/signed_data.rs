@@ -7,9 +7,9 @@ use x509_cert::der::asn1::{AnyRef, ObjectIdentifier, OctetStringRef};
 use x509_cert::der::{self, Encode, Reader, SliceReader, Tag, TagNumber, Tagged};
 use x509_cert::spki::AlgorithmIdentifierRef;
 
-use crate::algorithm::{HashAlgorithm, SignatureAlgorithm, is_supported_signature};
-use crate::error::TimestampError;
-use crate::message::read_optional;
+use crate::timestamp::algorithm::{HashAlgorithm, SignatureAlgorithm, is_supported_signature};
+use crate::timestamp::error::TimestampError;
+use crate::timestamp::message::read_optional;
 
 const SIGNED_DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.2");
 const TIMESTAMP_INFO: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.9.16.1.4");
@@ -25,7 +25,7 @@ const SIGNING_CERTIFICATE_V2: ObjectIdentifier =
 /// Signed content with one signer.
 #[derive(Debug)]
 pub(crate) struct SignedData<'a> {
-    /// Encoded [`crate::message::TimestampInfo`].
+    /// Encoded [`crate::timestamp::message::TimestampInfo`].
     pub(crate) content: &'a [u8],
     pub(crate) certificates: Vec<CertificateDer<'a>>,
     hash: HashAlgorithm,

@@ -34,7 +34,7 @@
 //! Checkpoints with extension lines and proofs with extra data are rejected, because no witness
 //! confirms either.
 //!
-//! [`TimestampedHeaders`]: pyralog_timestamp::TimestampedHeaders
+//! [`TimestampedHeaders`]: crate::timestamp::TimestampedHeaders
 
 mod checkpoint;
 mod key;

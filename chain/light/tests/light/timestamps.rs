@@ -6,12 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use pyralog_light::timestamp::{
+    CertificateFileError, Timestamp, TimestampError, TimestampedHeaders, TrustedCertificates,
+};
 use pyralog_primitives::TimestampMs;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::codec::Canonical;
-use pyralog_timestamp::{
-    CertificateFileError, Timestamp, TimestampError, TimestampedHeaders, TrustedCertificates,
-};
 
 fn read(name: &str) -> Vec<u8> {
     let directory = Path::new("testdata");

@@ -2,10 +2,10 @@
 
 use pyralog_primitives::LeafCount;
 
-use crate::checkpoint::SignedCheckpoint;
-use crate::log::Log;
-use crate::malformed::{Malformed, decode_text, encode_base64};
-use crate::note::SignatureLine;
+use crate::witness::checkpoint::SignedCheckpoint;
+use crate::witness::log::Log;
+use crate::witness::malformed::{Malformed, decode_text, encode_base64};
+use crate::witness::note::SignatureLine;
 
 /// Maximum size of a response. Too low: one with many cosignatures is rejected. Too high: a witness
 /// can make clients use much memory, and its cosignatures do not fit into a `.tlog-proof` file.

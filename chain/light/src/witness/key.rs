@@ -10,8 +10,8 @@ use pyralog_primitives::text::encode_hex;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use crate::malformed::{Malformed, decode_base64, encode_base64};
-use crate::note::{KeyId, SignatureLine, is_key_name};
+use crate::witness::malformed::{Malformed, decode_base64, encode_base64};
+use crate::witness::note::{KeyId, SignatureLine, is_key_name};
 
 /// Type of the signatures of a log: Ed25519 over the text of a note.
 const LOG: u8 = 0x01;

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::num::NonZeroUsize;
 
+use crate::timestamp::TimestampedHeaders;
 use pyralog_primitives::text::excerpt;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
-use pyralog_timestamp::TimestampedHeaders;
 
-use crate::checkpoint::{InvalidSignature, SignedCheckpoint};
-use crate::key::{LogKey, WitnessKey};
-use crate::malformed::{Malformed, decode_hash, decode_text, encode_base64};
-use crate::merkle::{leaf_hash, root_of_proof};
+use crate::witness::checkpoint::{InvalidSignature, SignedCheckpoint};
+use crate::witness::key::{LogKey, WitnessKey};
+use crate::witness::malformed::{Malformed, decode_hash, decode_text, encode_base64};
+use crate::witness::merkle::{leaf_hash, root_of_proof};
 
 /// Maximum size of a `.tlog-proof` file. Too low: it has no room for the 16 signatures that the
 /// standard demands, if they withstand quantum computers. Too high: verifying takes much time.

@@ -25,8 +25,8 @@ mod certificate;
 mod error;
 mod message;
 mod signed_data;
-mod timestamp;
+mod token;
 
 pub use certificate::{CERTIFICATE_FILE_BYTES_MAX, CertificateFileError, TrustedCertificates};
 pub use error::TimestampError;
-pub use timestamp::{RESPONSE_BYTES_MAX, Timestamp, TimestampedHeaders};
+pub use token::{RESPONSE_BYTES_MAX, Timestamp, TimestampedHeaders};

@@ -114,7 +114,7 @@ fn consistency_proofs_equal_those_of_litewitness() {
         Hash::new(bytes)
     };
     let leaves: Vec<Hash> = (0..5).map(leaf).collect();
-    let decode = |text| crate::malformed::decode_hash(text).unwrap();
+    let decode = |text| crate::witness::malformed::decode_hash(text).unwrap();
     assert_eq!(
         root(&leaves),
         decode("QrtXrQZCCvpIgsSmOsah7HdICzMLLyDfxToMql9WTjY=")

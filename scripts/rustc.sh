@@ -5,7 +5,7 @@
 # times as fast, but a profile cannot give the tests of a crate another level than its library.
 
 # Crates whose tests have models, simulators or provers of their own.
-readonly computing='chain|crashes|forks|keys|light|multisite|primitives|query|raft|rollup|sim|store|sync|tree|work|world|zk'
+readonly computing='chain|crashes|driver|forks|keys|light|multisite|primitives|query|raft|rollup|sim|store|tree|work|world|zk'
 if [[ " $* " == *" --test "* && ! $CARGO_PKG_NAME =~ ^pyralog-($computing)$ ]]; then
   exec "${@/#opt-level=1/opt-level=0}"
 fi

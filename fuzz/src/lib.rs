@@ -19,6 +19,8 @@ mod partition;
 
 use pyralog_consensus::{Message, Record};
 use pyralog_driver::BlockMessage;
+use pyralog_driver::block_sync::{FinalBlocks, SyncMessage};
+use pyralog_driver::tx_gossip::TxMessage;
 use pyralog_genesis::Genesis;
 use pyralog_keys::{Keystore, Mnemonic};
 use pyralog_p2p::MESSAGE_BYTES_MAX;
@@ -38,8 +40,6 @@ use pyralog_primitives::vote::{Evidence, Vote};
 use pyralog_primitives::{Address, Amount, Hash, Height, PublicKey, Signature};
 use pyralog_records::RowProof;
 use pyralog_swarm::{FrameError, Hello, PeerAddress, frames};
-use pyralog_sync::{FinalBlocks, SyncMessage};
-use pyralog_tx_gossip::TxMessage;
 use pyralog_zk::statement::Statement;
 
 /// Fuzz target for arbitrary bytes; panics on a defect.

@@ -8,11 +8,13 @@ use std::time::{Duration, Instant};
 
 use pyralog_chain::mempool::Rejection;
 use pyralog_chain::shielded::InvalidShielded;
+use pyralog_driver::tx_gossip::{
+    BatchId, BatchIndex, OutgoingMessage, Submission, TxGossip, TxMessage,
+};
 use pyralog_p2p::{Event, Network, PeerId};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{ByteCount, ShortId};
-use pyralog_tx_gossip::{BatchId, BatchIndex, OutgoingMessage, Submission, TxGossip, TxMessage};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 

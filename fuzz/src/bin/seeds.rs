@@ -4,6 +4,8 @@
 use std::path::Path;
 
 use ark_bn254::Fr;
+use pyralog_driver::block_sync::{FinalBlock, FinalBlocks, RequestId};
+use pyralog_driver::tx_gossip::{BatchId, TxMessage};
 use pyralog_driver::{BlockMessage, CompactBlock};
 use pyralog_fuzz::proofs::{digest, headers, keys, records};
 use pyralog_fuzz::{DECODERS, STATEMENTS, connection, statements, values};
@@ -19,8 +21,6 @@ use pyralog_primitives::{
 };
 use pyralog_prover::notes::encrypt_note;
 use pyralog_swarm::{Hello, ValidatorProof};
-use pyralog_sync::{FinalBlock, FinalBlocks, RequestId};
-use pyralog_tx_gossip::{BatchId, TxMessage};
 use pyralog_zk::stark::append::{self, LogHead};
 use pyralog_zk::stark::linkage;
 use pyralog_zk::stark::{Inclusion, TreeDigest, compute_root, prove};

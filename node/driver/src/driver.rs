@@ -11,6 +11,7 @@ mod sync;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use crate::block_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 use pyralog_consensus::{Effect, Engine, Input, Now, Record, Tick, Timer};
 use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
@@ -18,7 +19,6 @@ use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Evidence, Offence};
 use pyralog_primitives::{Address, BlockId, DurationMs, Height};
 use pyralog_safety::disk::Disk;
-use pyralog_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
 
 use self::forks::Forks;
 use self::short_ids::Reconstructions;

@@ -90,7 +90,7 @@ pub enum Violation {
     MessageRate,
     /// The peer sent invalid final blocks.
     #[error(transparent)]
-    Sync(#[from] pyralog_sync::Violation),
+    Sync(#[from] crate::block_sync::Violation),
     /// The peer sent invalid data about blocks that are not final.
     #[error(transparent)]
     Forks(#[from] pyralog_forks::Violation),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::block_sync::{BlocksResponse, RequestId, VerifiedResponse};
 use pyralog_chain::FullBlock;
 use pyralog_forks::{Draft, LastFinal};
 use pyralog_genesis::Consensus;
@@ -15,7 +16,6 @@ use pyralog_primitives::{
     Address, BlockCount, BlockId, ByteCount, DurationMs, Era, GenesisHash, Height, ShortId,
     SignedTransactionId,
 };
-use pyralog_sync::{BlocksResponse, RequestId, VerifiedResponse};
 
 use crate::discarded_rounds::DiscardedRounds;
 use crate::error::{Violation, Warning};

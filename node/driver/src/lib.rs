@@ -1,5 +1,5 @@
 //! Consensus driver: connects a consensus engine to disk, ledger, signing guard and
-//! network.
+//! network. [`block_sync`] and [`tx_gossip`] are the other two protocols between peers, also without IO.
 //!
 //! The driver carries out the effects of the engine in order, and contains no rules of
 //! the chain. It has no clock, threads or network access: the host passes it
@@ -44,6 +44,7 @@
 //! fails, the driver returns an error and must not be called again.
 
 mod any_engine;
+pub mod block_sync;
 mod candidates;
 mod discarded_rounds;
 mod driver;
@@ -54,6 +55,7 @@ mod logs;
 mod message;
 mod peers;
 mod signer;
+pub mod tx_gossip;
 mod verifier;
 
 pub use any_engine::AnyEngine;

@@ -3,6 +3,7 @@
 //! A block is sent as a compact block, with the ids of its transactions. The peer has most
 //! of them in its mempool, and requests the rest.
 
+use crate::block_sync::SyncMessage;
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::Message;
 use pyralog_p2p::Channel;
@@ -14,7 +15,6 @@ use pyralog_primitives::codec::{Canonical, DecodeError, List};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{BlockId, ByteCount, Hash, LeafIndex, ShortId, SignedTransactionId};
-use pyralog_sync::SyncMessage;
 
 /// Maximum length of the transactions in one response. Too low: more round trips. Too
 /// high: a slow link times out.

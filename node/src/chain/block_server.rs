@@ -12,16 +12,16 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use pyralog_driver::NetworkMessage;
+use pyralog_driver::block_sync::{
+    FinalBlock, FinalBlocks, PEER_REQUEST_COUNT_MAX, RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX,
+    RequestId,
+};
 use pyralog_forks::HEADER_COUNT_MAX;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{BlockCount, ByteCount, Height};
 use pyralog_store::{ReadError, Store};
-use pyralog_sync::{
-    FinalBlock, FinalBlocks, PEER_REQUEST_COUNT_MAX, RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX,
-    RequestId,
-};
 use tokio::sync::mpsc;
 
 /// Maximum number of responses that are read concurrently, one per peer. Too high: each

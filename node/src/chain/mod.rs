@@ -35,7 +35,7 @@
 //!    to readers.
 //!
 //! A node that is behind gets final blocks from `BlockServer` of a peer, and continues
-//! with step 4: see [`pyralog_sync`].
+//! with step 4: see [`pyralog_driver::block_sync`].
 //!
 //! Where the chain has forks, steps 1 to 3 differ: `Execution::build_unsealed` builds on the head, the driver
 //! signs the block or [`Miner`] finds its nonce, and peers fetch it whole for `Execution::check_branch`. See

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::thread::available_parallelism;
 
 use pyralog_driver::Event;
+use pyralog_driver::block_sync::{BlocksResponse, RequestId};
 use pyralog_primitives::Height;
-use pyralog_sync::{BlocksResponse, RequestId};
 use tokio::sync::mpsc;
 
 /// Maximum number of verifying threads. Too low: a machine with many cores syncs as

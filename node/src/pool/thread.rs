@@ -10,13 +10,13 @@ use pyralog_chain::mempool::{
     VerifiedBatch,
 };
 use pyralog_driver::FoundTransaction;
+use pyralog_driver::tx_gossip::ReadyTransaction;
 use pyralog_primitives::batch::KeyCache;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Amount, Height, SignedTransactionId, TransactionId};
 use pyralog_store::Store;
 use pyralog_telemetry::metrics::Metrics;
-use pyralog_tx_gossip::ReadyTransaction;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until};
 

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use pyralog_consensus::{Statement, Step};
+use pyralog_driver::block_sync::SyncMessage;
 use pyralog_driver::{BlockMessage, NetworkMessage};
 use pyralog_genesis::Genesis;
 use pyralog_p2p::{Channel, Event, Network, PeerId};
@@ -19,7 +20,6 @@ use pyralog_primitives::validators::ValidatorIndex;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, Height, SecretKey};
 use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmChannel, SwarmSettings};
-use pyralog_sync::SyncMessage;
 use tokio::sync::oneshot;
 
 use crate::network::MEMBER_COUNT;

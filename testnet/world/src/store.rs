@@ -9,6 +9,7 @@ use std::sync::Arc;
 use pyralog_chain::membership::Economy;
 use pyralog_chain::{Ledger, StateReader, Tip, genesis_state};
 use pyralog_driver::Executor;
+use pyralog_driver::block_sync::{FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX};
 use pyralog_forks::Headers;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::action::Name;
@@ -19,7 +20,6 @@ use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockCount, ByteCount, Height, TransactionId};
-use pyralog_sync::{FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX};
 use pyralog_tree::StateTree;
 
 /// Memory limit of blocks that are not final.

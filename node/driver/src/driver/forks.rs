@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use crate::block_sync::SyncMessage;
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Ed25519, Engine, Tick};
 use pyralog_forks::{Draft, Effect, ForkEngine, Input, Message, Record};
@@ -16,7 +17,6 @@ use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{BlockId, DurationMs, Height};
 use pyralog_safety::disk::Disk;
 use pyralog_safety::wal::WalError;
-use pyralog_sync::SyncMessage;
 
 use super::sync::SERVED_BYTES_MIN;
 use super::{Driver, Stage, TimerKind};

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use crate::block_sync::{
+    BlocksResponse, KnownValidators, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse,
+};
 use pyralog_consensus::{Engine, Input};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::certificate::{Certificate, CertificateError};
 use pyralog_primitives::{BlockCount, ByteCount, DurationMs, Height};
 use pyralog_safety::disk::Disk;
-use pyralog_sync::{
-    BlocksResponse, KnownValidators, RequestId, SyncMessage, VerifiedBlock, VerifiedResponse,
-};
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Violation};
@@ -218,7 +218,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             .sync
             .reject_if(height, self.now.tick, has_wrong_validators)
         {
-            let violation = pyralog_sync::Violation::WrongValidators(height);
+            let violation = crate::block_sync::Violation::WrongValidators(height);
             self.report(peer, Violation::Sync(violation));
         }
         if let Some(violation) = self
@@ -229,7 +229,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         {
             self.report(
                 peer,
-                Violation::Sync(pyralog_sync::Violation::Certificate(violation)),
+                Violation::Sync(crate::block_sync::Violation::Certificate(violation)),
             );
         }
         // Only the settings count here, so that a node that has discarded rounds by mistake can sync again.

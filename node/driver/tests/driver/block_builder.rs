@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{Application, FullBlock};
 use pyralog_consensus::{Message, Proposal, QuorumCertificate, Turn, proposer};
+use pyralog_driver::block_sync::{FinalBlock, FinalBlocks, RequestId, SyncMessage};
 use pyralog_driver::{BlockTemplate, Executor};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
@@ -15,7 +16,6 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::{Evidence, SignedProposal, Vote, VoteKind};
 use pyralog_primitives::{BlockId, Height, Round, SignBytes, TimestampMs};
-use pyralog_sync::{FinalBlock, FinalBlocks, RequestId, SyncMessage};
 
 use crate::setup::{GENESIS_TIME, address, key};
 use crate::store::{State, Store};

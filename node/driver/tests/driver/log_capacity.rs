@@ -4,13 +4,13 @@
 use std::rc::Rc;
 
 use pyralog_consensus::{Effect, Record, Statement, Turn, proposer};
+use pyralog_driver::block_sync::SyncMessage;
 use pyralog_driver::{BlockMessage, CompactBlock, Event, NetworkMessage};
 use pyralog_genesis::{ConsensusKind, Genesis, Parameters};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockId, ByteCount, Round};
-use pyralog_sync::SyncMessage;
 use pyralog_tendermint::Tendermint;
 
 use crate::block_builder::BlockBuilder;

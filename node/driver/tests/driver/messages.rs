@@ -1,5 +1,6 @@
 //! Encoding of messages.
 
+use pyralog_driver::block_sync::{RequestId, SyncMessage};
 use pyralog_driver::{BlockMessage, CompactBlock, NetworkMessage};
 use pyralog_genesis::ConsensusKind;
 use pyralog_p2p::Channel;
@@ -8,7 +9,6 @@ use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{BlockCount, Height, LeafIndex, SignedTransactionId};
-use pyralog_sync::{RequestId, SyncMessage};
 
 use crate::block_builder::{BlockBuilder, blocks_response};
 use crate::setup::{genesis, height, transfer};
@@ -32,7 +32,11 @@ impl Random {
 
 /// Returns a first block with three transactions, the second block, and the first one with
 /// its certificate.
-fn blocks() -> (BlockBuilder, [Block; 2], pyralog_sync::FinalBlock) {
+fn blocks() -> (
+    BlockBuilder,
+    [Block; 2],
+    pyralog_driver::block_sync::FinalBlock,
+) {
     let genesis = genesis(ConsensusKind::Pbft, 4);
     let mut builder = BlockBuilder::new(&genesis);
     let transactions: Vec<Transaction> = (0..3)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{Application, Tip};
 use pyralog_consensus::{Engine, Tick};
+use pyralog_driver::block_sync::FinalBlocks;
 use pyralog_driver::{
     BlockMessage, BlockTemplate, Command, ConsensusLogs, DiscardedRounds, Driver, Event, Executor,
     FoundTransaction, HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt, Settings,
@@ -22,7 +23,6 @@ use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{BlockId, Height, ShortId, SignedTransactionId, StateRoot, TimestampMs};
 use pyralog_safety::disk::MemoryDisk;
 use pyralog_safety::guard::Guard;
-use pyralog_sync::FinalBlocks;
 
 use crate::durable::{Entry, check_durable, durable_entries};
 use crate::setup::{GENESIS_TIME, key, peer};

@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use pyralog_consensus::Message;
+use pyralog_driver::block_sync::{RequestId, SyncMessage};
 use pyralog_driver::{BlockMessage, CompactBlock, NetworkMessage, Recipients};
 use pyralog_genesis::ConsensusKind;
 use pyralog_pbft::Pbft;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::{BlockCount, Height, LeafIndex};
-use pyralog_sync::{RequestId, SyncMessage};
 
 use crate::block_builder::BlockBuilder;
 use crate::network::{ALL_MESSAGES, MessageFilter, Network};

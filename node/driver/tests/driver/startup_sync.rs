@@ -2,6 +2,7 @@
 //! timeout has passed.
 
 use pyralog_consensus::Engine;
+use pyralog_driver::block_sync::SyncMessage;
 use pyralog_driver::{
     BlockMessage, CompactBlock, Event, NON_DURABLE_COUNT_MAX, NetworkMessage, Recipients,
     STATUS_TIMEOUT,
@@ -9,7 +10,6 @@ use pyralog_driver::{
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::Height;
 use pyralog_primitives::vote::VoteKind;
-use pyralog_sync::SyncMessage;
 
 use crate::network::{ALL_MESSAGES, Network};
 use crate::setup::{height, pbft, peer};

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use pyralog_chain::{Ledger, StateReader, Tip, genesis_state};
 use pyralog_driver::Executor;
+use pyralog_driver::block_sync::FinalBlock;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{ByteCount, Height};
-use pyralog_sync::FinalBlock;
 use pyralog_tree::StateTree;
 
 /// Memory limit for blocks that are not durable.

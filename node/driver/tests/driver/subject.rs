@@ -3,12 +3,12 @@
 use std::rc::Rc;
 
 use pyralog_consensus::{Engine, Statement};
+use pyralog_driver::block_sync::{RequestId, SyncMessage};
 use pyralog_driver::{Event, NetworkMessage, Recipients};
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, Height};
-use pyralog_sync::{RequestId, SyncMessage};
 
 use crate::block_builder::{BlockBuilder, blocks_response};
 use crate::node::{Node, SentMessage};

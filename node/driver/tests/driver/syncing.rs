@@ -1,12 +1,12 @@
 //! Block sync in the driver. The tests of the state machine itself cover the choice of
 //! peers.
 
+use pyralog_driver::block_sync::{FinalBlock, SyncMessage, Violation as SyncViolation};
 use pyralog_driver::{BlockMessage, Violation};
 use pyralog_primitives::Height;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::VoteKind;
-use pyralog_sync::{FinalBlock, SyncMessage, Violation as SyncViolation};
 
 use crate::block_builder::blocks_response;
 use crate::node::SERVED_COUNT_MAX;

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use pyralog_consensus::{Message, Proposal};
+use pyralog_driver::block_sync::SyncMessage;
 use pyralog_driver::{AnyEngine, BlockMessage, CompactBlock};
 use pyralog_genesis::ConsensusKind;
 use pyralog_pbft::Pbft;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::vote::{SignedProposal, VoteKind};
 use pyralog_primitives::{Round, SignBytes};
-use pyralog_sync::SyncMessage;
 
 use crate::setup::{GENESIS_TIME, address, genesis, height, key, tendermint};
 use crate::subject::Subject;

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use pyralog_driver::Violation;
+use pyralog_driver::block_sync::{FinalBlock, Violation as SyncViolation};
 use pyralog_genesis::{
     Account, ConsensusKind, Genesis, GenesisParts, MembersParameters, Membership,
     MembershipParameters,
@@ -13,7 +14,6 @@ use pyralog_primitives::governance::{GovernanceAction, ProposalContent, VoteOpti
 use pyralog_primitives::staking::Registration;
 use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{Amount, Compute, ProposalId};
-use pyralog_sync::{FinalBlock, Violation as SyncViolation};
 
 use crate::block_builder::BlockBuilder;
 use crate::setup::{address, genesis, height, key, pbft, peer, transfer};

@@ -7,13 +7,13 @@
 use std::time::{Duration, Instant};
 
 use pyralog_chain::mempool::Status;
+use pyralog_driver::tx_gossip::{BatchId, TxMessage};
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_p2p::{Channel, Network};
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Height, Signature};
 use pyralog_swarm::Swarm;
-use pyralog_tx_gossip::{BatchId, TxMessage};
 use tokio::runtime::Runtime;
 
 use super::nodes::{genesis, transfer};

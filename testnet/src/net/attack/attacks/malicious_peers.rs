@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use pyralog_api::PyralogClient;
+use pyralog_driver::block_sync::{
+    FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX, RequestId, SyncMessage,
+};
 use pyralog_p2p::Channel;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::{BlockCount, Height};
-use pyralog_sync::{FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX, RequestId, SyncMessage};
 use tokio::time::{Instant, timeout};
 
 use super::frames::attack_each_node;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use libp2p::Stream;
 use pyralog_api::PyralogClient;
+use pyralog_driver::tx_gossip::{BatchId, TxMessage};
 use pyralog_p2p::Channel;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Amount, Nonce, Signature};
-use pyralog_tx_gossip::{BatchId, TxMessage};
 use tokio::time::{Instant, sleep};
 
 use super::frames::attack_each_node;

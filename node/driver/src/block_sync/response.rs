@@ -28,7 +28,7 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::{BlockCount, BlockId, ByteCount, GenesisHash, HashCount, Height};
 
-use crate::message::{FinalBlock, FinalBlocks, RESPONSE_BYTES_MAX, RequestId};
+use crate::block_sync::message::{FinalBlock, FinalBlocks, RESPONSE_BYTES_MAX, RequestId};
 
 /// A response to a request for final blocks.
 #[derive(Clone, Debug)]

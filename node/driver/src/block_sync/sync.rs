@@ -12,8 +12,10 @@ use pyralog_consensus::Tick;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{BlockCount, ByteCount, Height};
 
-use crate::message::{RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX, RequestId, SyncMessage};
-use crate::peers::{BUSY_RETRY_DELAY_MICROS, Peers, RETRY_DELAY_MICROS};
+use crate::block_sync::message::{
+    RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX, RequestId, SyncMessage,
+};
+use crate::block_sync::peers::{BUSY_RETRY_DELAY_MICROS, Peers, RETRY_DELAY_MICROS};
 
 /// Timeout after which the blocks are requested from another peer. A late response still
 /// counts. Too low: a slow link carries all blocks twice. Too high: a silent peer delays all

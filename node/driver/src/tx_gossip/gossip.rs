@@ -10,12 +10,12 @@ use pyralog_primitives::ShortId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 
-use crate::message::{
+use crate::tx_gossip::message::{
     BATCH_TRANSACTION_COUNT_MAX, BatchAck, BatchId, BatchIndex, IDS_COUNT_MAX, IN_FLIGHT_COUNT_MAX,
     OutgoingMessage, Submission, TxMessage,
 };
-use crate::outbox::{BatchBuilder, Outbox, Position, QueuedTransaction};
-use crate::recent::RecentIds;
+use crate::tx_gossip::outbox::{BatchBuilder, Outbox, Position, QueuedTransaction};
+use crate::tx_gossip::recent::RecentIds;
 
 /// Number of unacknowledged bytes at which a peer gets no further batch. Too low: a peer with
 /// a high latency waits for each batch. Too high: transactions are in a block before the

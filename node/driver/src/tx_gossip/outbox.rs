@@ -10,7 +10,7 @@ use std::collections::{HashMap, VecDeque};
 use pyralog_chain::mempool::{PoolTransaction, WeakPoolTransaction};
 use pyralog_primitives::ShortId;
 
-use crate::message::{BATCH_BYTES_MAX, BATCH_TRANSACTION_COUNT_MAX};
+use crate::tx_gossip::message::{BATCH_BYTES_MAX, BATCH_TRANSACTION_COUNT_MAX};
 
 /// Maximum number of transactions in the outbox. Too low: a new peer does not get the oldest
 /// ones. Too high: memory; an entry takes about 300 bytes even after its transaction has

@@ -8,7 +8,7 @@ use pyralog_primitives::{
 };
 
 use super::*;
-use crate::message::BATCH_BYTES_MAX;
+use crate::tx_gossip::message::BATCH_BYTES_MAX;
 
 /// An unsigned transfer.
 fn transfer(nonce: u64) -> Transaction {

@@ -6,7 +6,7 @@ use pyralog_consensus::Tick;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::Height;
 
-use crate::sync::PEER_REQUEST_COUNT_MAX;
+use crate::block_sync::sync::PEER_REQUEST_COUNT_MAX;
 
 /// Maximum number of peers. The network has a limit too.
 const PEER_COUNT_MAX: usize = 1024;

@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use ed25519_zebra::{VerificationKeyBytes, batch};
-use pyralog_measure::{Comparison, compare, report_cost};
+use pyralog_kit::measure::{Comparison, compare, report_cost};
 use pyralog_primitives::batch::{BATCH_COUNT_MAX, BatchItem, verify_sources};
 use pyralog_primitives::kernel::hash_pairs;
 use pyralog_primitives::merkle::MountainRange;

@@ -10,7 +10,7 @@ use ark_bn254::Bn254;
 use ark_ec::pairing::Pairing;
 use ark_groth16::{Groth16, prepare_verifying_key};
 use ark_serialize::CanonicalDeserialize;
-use pyralog_measure::{Comparison, compare, compare_smaller_reference};
+use pyralog_kit::measure::{Comparison, compare, compare_smaller_reference};
 use pyralog_primitives::LeafIndex;
 use pyralog_primitives::text::decode_hex;
 use pyralog_zk::groth16::{Claim, KeyHash, Proof, PublicInput, VerifyingKey};

@@ -12,7 +12,7 @@ use pyralog_chain::mempool::{
 };
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_genesis::Parameters;
-use pyralog_measure::{Comparison, compare, report_cost};
+use pyralog_kit::measure::{Comparison, compare, report_cost};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::batch::{BATCH_COUNT_MAX, KeyCache};
 use pyralog_primitives::codec::{List, Version};

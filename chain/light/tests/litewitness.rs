@@ -113,7 +113,7 @@ impl Witness {
         );
         let add_key = format!("add-key -db db -origin {name} -key {log}");
         run(&mut command("witnessctl", &add_key), "");
-        let address = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+        let address = format!("127.0.0.1:{}", pyralog_kit::reserve_port());
         let server = Process::start(&mut command(
             "litewitness",
             &format!(

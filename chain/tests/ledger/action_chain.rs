@@ -116,7 +116,7 @@ impl ActionChain {
             .map(|one| one.body.compute_max.get())
             .sum();
         let name = format!("{} × {name}, {compute} units", block.transactions.len());
-        pyralog_measure::report_cost(&name, 1, || {
+        pyralog_kit::measure::report_cost(&name, 1, || {
             let mut ledger = Ledger::new(tip.clone(), self.store.clone(), MEMORY_MAX);
             ledger
                 .process_proposal(Arc::clone(&block), &|_| false)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{ActionError, Application, CheckError, Ledger, StateReader};
 use pyralog_genesis::{Genesis, Parameters};
-use pyralog_harness::{scale, scaled};
+use pyralog_kit::{scale, scaled};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::transaction::Transaction;

@@ -4,7 +4,7 @@ use pyralog_chain::fees::Usage;
 use pyralog_chain::mempool::PoolTransaction;
 use pyralog_chain::{Application, PendingTransactions};
 use pyralog_genesis::{Genesis, Parameters};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::transaction::TransactionBody;

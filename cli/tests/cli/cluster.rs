@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
 use pyralog_server::{JoinToken, MemberDir};
 use tokio::runtime::Runtime;
 
@@ -35,7 +35,7 @@ struct ProxiedNetwork {
 /// Returns addresses with different ports that no other test gets.
 pub(crate) fn unused_addresses(count: usize) -> Vec<SocketAddr> {
     (0..count)
-        .map(|_| SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port())))
+        .map(|_| SocketAddr::from(([127, 0, 0, 1], pyralog_kit::reserve_port())))
         .collect()
 }
 

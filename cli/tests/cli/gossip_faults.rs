@@ -7,8 +7,8 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use pyralog_harness::scaled;
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
+use pyralog_kit::scaled;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use tokio::runtime::Runtime;

@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
 use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, TIMEOUT, is_log_of_leader, run_sql, send_signal, unused_addresses};

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pyralog_measure::{Clock, Comparison, Limit, compare_by, compare_to_limit, report_time};
+use pyralog_kit::measure::{Clock, Comparison, Limit, compare_by, compare_to_limit, report_time};
 use pyralog_obelisk::{BatchSize, Client, Obelisk, SystemClock, WorkerId, serve};
 use tokio::runtime::Runtime;
 

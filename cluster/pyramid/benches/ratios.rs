@@ -18,7 +18,7 @@ use std::time::Duration;
 use chain::Chain;
 use futures::executor::block_on;
 use futures::future::join_all;
-use pyralog_measure::{Clock, Comparison, compare, compare_by};
+use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::vote::VoteKind;

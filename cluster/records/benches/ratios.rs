@@ -1,6 +1,6 @@
 //! Cost of the leaves of records relative to hashing the same number of blocks.
 
-use pyralog_measure::{Comparison, compare};
+use pyralog_kit::measure::{Comparison, compare};
 use pyralog_primitives::kernel::{PaddedMessages, RawHash, hash_pairs};
 use pyralog_primitives::{Domain, Hash, LeafIndex, TimestampMs};
 use pyralog_records::{

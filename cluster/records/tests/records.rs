@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Command, Stdio};
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot, MountainRange};
 use pyralog_primitives::{Domain, Hash, LeafIndex, TimestampMs};

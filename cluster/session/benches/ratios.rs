@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use futures::future::join_all;
-use pyralog_measure::{Clock, Comparison, compare_by};
+use pyralog_kit::measure::{Clock, Comparison, compare_by};
 use pyralog_pgwire::session::{Execution, Login};
 use pyralog_pgwire::{Authentication, Backend, Interrupt, Session, Settings, serve};
 use pyralog_primitives::codec::{Bytes, List, Version};

@@ -11,7 +11,7 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Instant;
 
-use pyralog_measure::{Clock, Comparison, compare, compare_by};
+use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;

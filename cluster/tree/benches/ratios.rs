@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use pyralog_measure::{Comparison, compare};
+use pyralog_kit::measure::{Comparison, compare};
 use pyralog_primitives::kernel::{RawHash, RawPair, hash_pairs};
 use pyralog_primitives::{Domain, Hash};
 use pyralog_tree::{Changes, StateTree};

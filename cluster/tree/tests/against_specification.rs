@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Domain, Hash, StateRoot};
 use pyralog_tree::{Changes, MerklePath, PathEnd, StateTree};

@@ -15,7 +15,7 @@ const MAX: ByteCount = ByteCount::new(1_000);
 
 /// Returns the directories of new members.
 fn create(root: &tempfile::TempDir, count: usize) -> Vec<PathBuf> {
-    let address = || format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+    let address = || format!("127.0.0.1:{}", pyralog_kit::reserve_port());
     let pairs: Vec<_> = (0..count).map(|_| (address(), address())).collect();
     MemberDir::create_all(&root.path().join("all"), &pairs).unwrap()
 }

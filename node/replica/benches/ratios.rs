@@ -11,7 +11,7 @@ use std::vec::IntoIter;
 use ed25519_zebra::{VerificationKeyBytes, batch};
 use pyralog_chain::{Application, BlockDraft, genesis_state};
 use pyralog_genesis::{Consensus, Genesis, GenesisParts, GenesisValidator, Parameters, SoloTiming};
-use pyralog_measure::{Clock, Comparison, compare_by};
+use pyralog_kit::measure::{Clock, Comparison, compare_by};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;

@@ -86,7 +86,7 @@ impl SignerProcess {
         ] {
             fs::write(home.path().join(name), text).unwrap();
         }
-        let listen = SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port()));
+        let listen = SocketAddr::from(([127, 0, 0, 1], pyralog_kit::reserve_port()));
         let (child, address) = spawn(&home, "1", listen);
         let endpoint = Endpoint {
             address,

@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn port_in_use_is_not_free() {
-        let at = socket(Ipv4Addr::LOCALHOST, pyralog_harness::reserve_port());
+        let at = socket(Ipv4Addr::LOCALHOST, pyralog_kit::reserve_port());
         let listener = TcpListener::bind(at).unwrap();
         assert!(!is_free(at));
         drop(listener);

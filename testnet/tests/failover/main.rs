@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::Step;
 use pyralog_genesis::ConsensusKind;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_testnet::{TestRng, with_wait_timeout};
 use tokio::time::sleep;
 

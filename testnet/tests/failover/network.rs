@@ -9,10 +9,10 @@ use std::process::Command;
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_genesis::{ConsensusKind, Genesis};
+use pyralog_kit::proxy::Proxies;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Amount, SecretKey, SignBytes, TimestampMs};
-use pyralog_proxy::Proxies;
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, eventually, program_path};
 
 use crate::observer::{Observations, Observer};
@@ -51,7 +51,7 @@ struct Node {
 
 impl FailoverNet {
     pub(crate) async fn start(engine: ConsensusKind, validator_count: usize) -> Self {
-        let ip = pyralog_harness::reserve_subnet().address(1);
+        let ip = pyralog_kit::reserve_subnet().address(1);
         let sandbox = Sandbox::new();
         let document = genesis_document(engine, validator_count);
         let genesis = Genesis::parse(&document).unwrap();

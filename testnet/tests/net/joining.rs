@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use jsonrpsee::core::ClientError;
 use pyralog_api::{PyralogClient, RpcError};
 use pyralog_genesis::ConsensusKind;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{DurationMs, Height};
 use pyralog_testnet::net::{Net, Options};
 use pyralog_testnet::{NodeCommand, Sandbox, eventually, with_test_timeout};

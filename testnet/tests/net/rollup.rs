@@ -8,8 +8,8 @@ use pyralog_api::{Hex, PyralogClient, TransactionStatus};
 use pyralog_chain::rollup::{RegisteredAccount, RollupState};
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::ConsensusKind;
-use pyralog_harness::scaled;
 use pyralog_keys::{AccountIndex, development_key};
+use pyralog_kit::scaled;
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::rollup::{RollupAction, RollupBatch, RollupOperation, RollupTransaction};
@@ -272,7 +272,7 @@ fn run_rollup(kind: &str, system: RollupSystem, prover: Prover) {
     let runtime = Runtime::new().unwrap();
     let test = runtime.block_on(TestNet::up("rollup", ConsensusKind::Tendermint, 0));
     let node = runtime.block_on(async { client(&test.net, "validator-0") });
-    let listen = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+    let listen = format!("127.0.0.1:{}", pyralog_kit::reserve_port());
     let rollup = Rollup {
         runtime,
         test,

@@ -7,7 +7,7 @@ use std::path::Path;
 use pyralog_api::{Hex, PyralogClient};
 use pyralog_genesis::ConsensusKind;
 use pyralog_genesis::document::{account_entry, operator_lines, validator_entry};
-use pyralog_harness::{scale, scaled};
+use pyralog_kit::{scale, scaled};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::staking::GentxFields;

@@ -11,7 +11,7 @@ use pyralog_chain::membership::Economy;
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
 use pyralog_genesis::{ConsensusKind, Genesis, GenesisValidator};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use jsonrpsee::http_client::HttpClient;
 use pyralog_api::{NodeStatus, PyralogClient, TransactionStatus};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{BlockId, Height};
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, TestRng, eventually, with_test_timeout};
 use tokio::task::JoinSet;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use jsonrpsee::core::ClientError;
 use jsonrpsee::core::client::ClientT;
 use pyralog_api::{PuzzleSolvingClient, PyralogClient, RpcError, WorkChallenge};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{TimestampMs, WorkNonce};
 use pyralog_testnet::process_stats::cpu_time;
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, with_test_timeout};

@@ -98,7 +98,7 @@ async fn validator_signs_remotely_and_waits_for_its_signer() {
         signer_box.write_key("one", &validator_key());
         signer_box.write("net.toml", &document);
         let token = signer_box.write("token", &"secret".repeat(6));
-        let listen = format!("127.0.0.1:{}", pyralog_harness::reserve_port());
+        let listen = format!("127.0.0.1:{}", pyralog_kit::reserve_port());
         let signer = SignerProcess::start(&signer_box, &listen).await;
         let address = signer.address.clone();
         let command = NodeCommand::new(&node_box)

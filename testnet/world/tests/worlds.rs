@@ -7,7 +7,7 @@ use std::ops::Range;
 use pyralog_consensus::Engine;
 use pyralog_driver::AnyEngine;
 use pyralog_genesis::{Consensus, ConsensusKind, RaftTiming};
-use pyralog_harness::{scale, scaled};
+use pyralog_kit::{scale, scaled};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
 use pyralog_solo::Solo;

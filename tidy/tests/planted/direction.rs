@@ -110,13 +110,13 @@ fn restricted_crate_is_allowed_in_one_crate() {
 
 #[test]
 fn only_tests_may_use_test_support() {
-    let mut tree = primitives_with("[dev-dependencies]\npyralog-measure.workspace = true\n");
-    let measure = manifest("pyralog-measure", "");
-    tree.insert("testnet/measure/Cargo.toml", &measure);
+    let mut tree = primitives_with("[dev-dependencies]\npyralog-kit.workspace = true\n");
+    let measure = manifest("pyralog-kit", "");
+    tree.insert("testnet/kit/Cargo.toml", &measure);
     assert_clean(direction::check, &tree);
     let product = manifest(
         "pyralog-primitives",
-        "[dependencies]\npyralog-measure.workspace = true\n",
+        "[dependencies]\npyralog-kit.workspace = true\n",
     );
     tree.insert("primitives/Cargo.toml", &product);
     assert_found(

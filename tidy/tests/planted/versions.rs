@@ -42,7 +42,7 @@ fn version_in_a_member_is_found() {
 #[test]
 fn workspace_and_path_dependencies_are_accepted() {
     let ours = "pyralog-primitives = { workspace = true, features = [] }";
-    let measure = "pyralog-measure = { path = \"../testnet/measure\" }";
+    let measure = "pyralog-kit = { path = \"../testnet/kit\" }";
     let text = manifest("pyralog", &format!("[dependencies]\n{ours}\n{measure}\n"));
     assert_clean(check, &tree_with("cli/Cargo.toml", &text));
 }

@@ -4,7 +4,7 @@
 use std::cell::OnceCell;
 use std::time::Duration;
 
-use pyralog_measure::{
+use pyralog_kit::measure::{
     Comparison, Limit, compare, compare_once, compare_to_limit, report_size, report_time,
 };
 use pyralog_primitives::{Height, TimestampMs};

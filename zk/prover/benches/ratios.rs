@@ -14,7 +14,7 @@ use ark_relations::gr1cs::{
     ConstraintSynthesizer, ConstraintSystem, OptimizationGoal, R1CS_PREDICATE_LABEL,
 };
 use ark_std::rand::rngs::StdRng;
-use pyralog_measure::{
+use pyralog_kit::measure::{
     Comparison, Limit, compare, compare_once_to_limit, compare_smaller_reference, compare_to_limit,
 };
 use pyralog_primitives::zk::{CompactAction, Groth16Proof, ShieldedKind, StatementId};

@@ -1,7 +1,7 @@
 use std::sync::LazyLock;
 
 use ark_bn254::Fr;
-use pyralog_harness::scale;
+use pyralog_kit::scale;
 use pyralog_zk::groth16::{Groth16Error, KeyError, Proof, PublicInput, UNSAFE_KEYS, VerifyingKey};
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::{TransferCircuit, Units};

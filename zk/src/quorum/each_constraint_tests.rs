@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use ark_bn254::Fr;
 use ark_ed_on_bn254::Fr as Scalar;
 use ark_ff::{AdditiveGroup, Field, PrimeField};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::VotingPower;
 
 use super::circuit::{QuorumCircuit, Rule, Wires};

@@ -1,6 +1,6 @@
 use ark_bn254::Fr;
 use ark_relations::gr1cs::ConstraintSystem;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::validators::TOTAL_POWER_MAX;
 use pyralog_primitives::{BlockId, GenesisHash, Hash, Height, VotingPower};
 

@@ -1,7 +1,7 @@
 use ark_bn254::Fr;
 use ark_ff::{Field, PrimeField};
 use ark_relations::gr1cs::ConstraintSystem;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{GenesisHash, Hash};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

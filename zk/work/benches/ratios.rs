@@ -4,7 +4,7 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use pyralog_measure::{Comparison, Limit, compare, compare_to_limit};
+use pyralog_kit::measure::{Comparison, Limit, compare, compare_to_limit};
 use pyralog_primitives::kernel::hash_pairs;
 use pyralog_primitives::{Domain, GenesisHash, Hash, TimestampMs, WorkNonce};
 use pyralog_work::{

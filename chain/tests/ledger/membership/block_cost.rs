@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pyralog_chain::{Application, Ledger};
 use pyralog_genesis::StakeParameters;
-use pyralog_measure::report_cost;
+use pyralog_kit::measure::report_cost;
 use pyralog_primitives::BasisPoints;
 use pyralog_primitives::finality::FinalityRule;
 

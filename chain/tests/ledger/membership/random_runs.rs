@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use pyralog_chain::ActionError;
 use pyralog_genesis::MembershipKind;
-use pyralog_harness::{scale, scaled};
+use pyralog_kit::{scale, scaled};
 
 use super::generator::Generator;
 use super::harness::Harness;

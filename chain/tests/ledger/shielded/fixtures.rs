@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::{Application, Ledger, Proposal, transaction_compute};
 use pyralog_genesis::{Genesis, Parameters};
-use pyralog_harness::cached_fixture;
+use pyralog_kit::cached_fixture;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};

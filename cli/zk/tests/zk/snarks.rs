@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
 use pyralog_genesis::Genesis;
-use pyralog_harness::scale;
+use pyralog_kit::scale;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{BlockId, GenesisHash, Hash, Height};
 use pyralog_zk::eddsa::AttestationSecret;

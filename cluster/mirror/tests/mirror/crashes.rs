@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use crate::servers::{PASSWORD, Postgres, Pyralog, postgres_program};
 use crate::{Running, assert_equal, catch_up, connect, mirror};

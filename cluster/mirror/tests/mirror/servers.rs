@@ -83,7 +83,7 @@ impl Postgres {
         fs::write(&key, certificate.key_pair.serialize_pem()).unwrap();
         fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
         chown(&key, unprivileged_user(), None).unwrap();
-        let port = pyralog_harness::reserve_port();
+        let port = pyralog_kit::reserve_port();
         let process = Self::run(dir.path(), port);
         let server = Self { dir, port, process };
         wait_until_ready(&server.config()).await;
@@ -152,7 +152,7 @@ impl Postgres {
 impl Pyralog {
     pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let port = pyralog_harness::reserve_port();
+        let port = pyralog_kit::reserve_port();
         let process = Self::run(dir.path(), port);
         let server = Self { dir, port, process };
         wait_until_ready(&server.config()).await;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pyralog_harness::scale;
+use pyralog_kit::scale;
 use pyralog_obelisk::{Client, ClientError, Obelisk, OpenError, SystemClock, serve};
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -31,7 +31,7 @@ struct RunningWorker {
 impl RunningWorker {
     async fn start(dir: &Path, id: u16, address: Option<SocketAddr>) -> Self {
         let address = address
-            .unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port())));
+            .unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], pyralog_kit::reserve_port())));
         let listener = TcpListener::bind(address).await.unwrap();
         let obelisk = loop {
             match Obelisk::open(dir, worker(id), Box::new(SystemClock)) {

@@ -2,7 +2,7 @@
 //! acknowledged commands.
 
 use pyralog_crashes::{Mark, Recording, Scratch, Seed};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::LeafCount;
 use pyralog_pyramid::{PartitionId, Pyramid};
 use pyralog_store::Options;

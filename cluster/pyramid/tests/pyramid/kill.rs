@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use pyralog_crashes::process::{role, send_message, start};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_pyramid::{PartitionId, Pyramid};
 use pyralog_store::Options;
 

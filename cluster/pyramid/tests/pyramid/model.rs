@@ -2,7 +2,7 @@
 
 use futures::executor::block_on;
 use futures::future::join_all;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::LeafCount;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_pyramid::{CommitError, Pyramid};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use pyralog_harness::scale;
+use pyralog_kit::scale;
 use serde_json::{Value, json};
 
 use crate::database::{Answer, Database};

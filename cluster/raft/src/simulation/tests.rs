@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use openraft::{AsyncRuntime as _, Instant as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use super::Mistake;
 use super::checks::Report;

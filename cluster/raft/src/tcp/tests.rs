@@ -36,7 +36,7 @@ struct Node {
 }
 
 async fn listen() -> (TcpListener, SocketAddr) {
-    let address = SocketAddr::from(([127, 0, 0, 1], pyralog_harness::reserve_port()));
+    let address = SocketAddr::from(([127, 0, 0, 1], pyralog_kit::reserve_port()));
     (TcpListener::bind(address).await.unwrap(), address)
 }
 

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use serde_json::Value;
 
 use crate::cases::to_json;

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use pyralog_crashes::{Image, Journal, Mark, Recording, Scratch, Seed};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{BlockId, Height};
 use pyralog_store::{Options, Store};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{Height, StateRoot};
 use pyralog_store::{
     CommitError, HistoryError, InitializeError, PruneError, RollbackError, TreeError,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use pyralog_genesis::{Consensus, ConsensusKind};
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use crate::fixtures::{Random, consensus, key};
 use crate::network::{Fault, Network};

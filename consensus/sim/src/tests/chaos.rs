@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::byzantine::Misconduct;

@@ -1,6 +1,6 @@
 //! Latency of the engines in message delays, without faults except crashes.
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use pyralog_primitives::{BlockCount, Height, Round};
 
 use super::protocols::{PBFT, RAFT, TENDERMINT, VOTE_TIMEOUT_MILLIS};

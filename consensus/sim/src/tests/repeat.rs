@@ -1,6 +1,6 @@
 //! Tests that a run is a function of its options.
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::{FaultChoice, Options, Protocol, Seed, Simulation, Span};

@@ -1,6 +1,6 @@
 //! Validator sets that change at every height.
 
-use pyralog_harness::{scale, scaled};
+use pyralog_kit::{scale, scaled};
 use pyralog_primitives::BlockCount;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};

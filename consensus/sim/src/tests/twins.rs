@@ -1,6 +1,6 @@
 //! PBFT and Tendermint with twins: two processes with the same validator key.
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use super::protocols::{PBFT, TENDERMINT};
 use crate::{Coverage, FaultKind, Invariant, Options, Protocol, Seed, Simulation};

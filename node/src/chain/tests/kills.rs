@@ -1,7 +1,7 @@
 //! Tests that kill nodes at random points and restart them.
 
 use pyralog_genesis::ConsensusKind;
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 
 use super::fuse::Fuse;
 use super::nodes::TestNetwork;

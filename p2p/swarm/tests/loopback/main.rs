@@ -100,7 +100,7 @@ async fn start(settings: SwarmSettings) -> Swarm {
 
 /// Starts a node on a port that no other test takes before [`restart`].
 async fn start_on_reserved_port(mut settings: SwarmSettings) -> Swarm {
-    settings.listen_addresses = vec![([127, 0, 0, 1], pyralog_harness::reserve_port()).into()];
+    settings.listen_addresses = vec![([127, 0, 0, 1], pyralog_kit::reserve_port()).into()];
     start(settings).await
 }
 

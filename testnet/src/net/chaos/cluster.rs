@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_postgres::{NoTls, SimpleQueryMessage};

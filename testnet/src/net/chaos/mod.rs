@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
 
 pub use self::report::{ChaosReport, FaultRoundRecord};
 

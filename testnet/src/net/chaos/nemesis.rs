@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
-use pyralog_proxy::Proxies;
+use pyralog_kit::proxy::Proxies;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -10,8 +10,8 @@ use jsonrpsee::core::ClientError;
 use jsonrpsee::http_client::{HttpClient, HttpClientBuilder};
 use pyralog_api::{Hex, PyralogClient};
 use pyralog_genesis::ConsensusKind;
+use pyralog_kit::proxy::Proxies;
 use pyralog_primitives::{Address, Amount, DurationMs, Height, Nonce};
-use pyralog_proxy::Proxies;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::checker::{Checker, Invariant, NodeState};

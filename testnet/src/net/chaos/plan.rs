@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pyralog_proxy::LinkConditions;
+use pyralog_kit::proxy::LinkConditions;
 
 use crate::TestRng;
 use crate::net::Attack;

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use pyralog_harness::scaled;
+use pyralog_kit::scaled;
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 

@@ -1,4 +1,5 @@
 //! Services for tests that run as parallel processes: their size, their addresses, and shared fixtures.
+//! [`proxy`] breaks the links between processes, and [`measure`] runs benchmarks.
 //!
 //! nextest starts a process for each test, in the folder of its package. So a `static` shares nothing between
 //! tests, and excludes none of them. The functions here coordinate through the operating system instead.
@@ -9,6 +10,8 @@
 
 mod addresses;
 mod fixture;
+pub mod measure;
+pub mod proxy;
 mod scale;
 
 pub use addresses::{Subnet, reserve_port, reserve_subnet};

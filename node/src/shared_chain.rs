@@ -18,16 +18,17 @@ use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::receipt::{Outcome, Receipt};
-use pyralog_primitives::state::{AccountState, StateKey};
+use pyralog_primitives::state::{AccountState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::transaction::{NONCE_GAP_MAX, TransactionBody};
+use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{
     Address, Amount, BlockCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
 };
 use pyralog_replica::Prover;
-use pyralog_session::{SharedChain, Submitted};
+use pyralog_session::{ChainView, SharedChain, Submitted};
 use pyralog_sql::query::StorageError;
 use pyralog_sql::{SqlError, SqlState, shared};
-use pyralog_store::Store;
+use pyralog_store::{Store, View};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -255,13 +256,62 @@ fn to_submitted(receipt: &Receipt) -> Result<Submitted, SqlError> {
     }
 }
 
+/// View of the store, as sessions read it.
+struct StoreView(View);
+
+impl ChainView for StoreView {
+    fn head(&self) -> Height {
+        self.0.head().height
+    }
+
+    fn oldest(&self) -> Height {
+        self.0.oldest()
+    }
+
+    fn get(
+        &self,
+        key: &StateKey,
+        height: Option<Height>,
+    ) -> Result<Option<StateValue>, StorageError> {
+        match height {
+            None => self.0.get(key).map_err(StorageError::new),
+            Some(height) => self.0.get_at(key, height).map_err(StorageError::new),
+        }
+    }
+
+    fn scan_rows(
+        &self,
+        range: RowRange<'_>,
+        height: Option<Height>,
+        visit: VisitRow<'_>,
+    ) -> Result<(), StorageError> {
+        match height {
+            None => self.0.scan_rows(range, visit).map_err(StorageError::new),
+            Some(height) => self
+                .0
+                .scan_rows_at(range, height, visit)
+                .map_err(StorageError::new),
+        }
+    }
+}
+
 impl SharedChain for NodeChain {
     fn genesis(&self) -> GenesisHash {
         self.store.genesis()
     }
 
-    fn store(&self) -> &Store {
-        &self.store
+    fn view(&self) -> Result<Arc<dyn ChainView>, StorageError> {
+        let view = self.store.view().map_err(StorageError::new)?;
+        Ok(Arc::new(StoreView(view)))
+    }
+
+    fn replaced_values(&self, height: Height) -> Result<Option<WriteSet>, StorageError> {
+        let values = self
+            .store
+            .revert_write_set(height)
+            .map_err(StorageError::new)?;
+        // Checked after the read, because pruning runs meanwhile.
+        Ok((self.store.oldest() < height).then_some(values))
     }
 
     fn account_key(&self) -> Option<&SecretKey> {

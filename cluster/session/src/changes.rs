@@ -19,10 +19,9 @@ use pyralog_sql::{
     Array, Datum, Environment, SqlError, SqlState, SqlType, SystemRelation, Text, Timestamp,
     VirtualRelation, decode_cell,
 };
-use pyralog_store::Store;
 
 use crate::database::{Database, Snapshot, WeakDatabase, read_error};
-use crate::shared::{CURSOR_BITS, SharedRows};
+use crate::shared::{CURSOR_BITS, SharedChain, SharedRows};
 
 /// Name of the relation in `pg_catalog`.
 pub(crate) const NAME: &str = "pyralog_changes";
@@ -153,13 +152,9 @@ fn read_page(
         catalog_version: Datum::Int8(snapshot.rows.catalog_version().get().cast_signed()),
     };
     let next = match database.shared().zip(snapshot.rows.shared()) {
-        Some((shared, rows)) => read_blocks(
-            (shared.chain.store(), rows),
-            first,
-            &tables,
-            &mut page,
-            environment,
-        )?,
+        Some((shared, rows)) => {
+            read_blocks(&*shared.chain, rows, first, &tables, &mut page, environment)?
+        }
         None => read_records(&snapshot, first, &tables, &mut page, environment)?,
     };
     let is_last = next == snapshot.rows.retained_versions().latest.get();
@@ -208,7 +203,8 @@ fn read_records(
 
 /// Fills a page with the net changes of blocks. Returns the next cursor.
 fn read_blocks(
-    (store, rows): (&Store, &SharedRows),
+    chain: &dyn SharedChain,
+    rows: &SharedRows,
     first: u64,
     tables: &Tables<'_>,
     page: &mut Page,
@@ -226,11 +222,10 @@ fn read_blocks(
             return Ok(height.get() << CURSOR_BITS);
         }
         environment.session.check_canceled()?;
-        let before = store.revert_write_set(height).map_err(read_error)?;
-        if store.oldest() >= height {
+        let Some(before) = chain.replaced_values(height)? else {
             let message = format!("the changes of height {height} are no longer retained");
             return Err(SqlError::new(SqlState::SNAPSHOT_TOO_OLD, message));
-        }
+        };
         let after = rows.state.at(height);
         for ((key, old), cursor) in before.rows(&range).zip(height.get() << CURSOR_BITS..) {
             let table = table_of(key).and_then(|id| tables.get(&id));

@@ -85,5 +85,5 @@ pub use leader::{
 pub use login::PasswordError;
 pub use monitor::{Observer, StatementReport, StatementStep, StatementTrace, Usage};
 pub use session::ClientSession;
-pub use shared::{SharedChain, Submitted};
+pub use shared::{ChainView, SharedChain, Submitted};
 pub use statement::Statement;

@@ -1,7 +1,7 @@
 //! Sessions on shared databases.
 //!
 //! ```text
-//! statement ─▶ SharedRows, a view of the store of the chain
+//! statement ─▶ SharedRows, on a ChainView
 //! COMMIT ─▶ build_commit ─▶ dry run ─▶ SharedChain::submit ─▶ final block
 //! ```
 //!
@@ -23,13 +23,13 @@ use pyralog_pgwire::Interrupt;
 use pyralog_pgwire::session::{Login, SessionEvent};
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::chain_proof::ChainProof;
-use pyralog_primitives::state::StateKey;
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
+use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, SecretKey};
 use pyralog_sql::SqlError;
 use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
 use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role};
-use pyralog_store::Store;
 
 pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
 pub(crate) use self::functions::{MEMBERS, members_relation};
@@ -46,8 +46,11 @@ pub trait SharedChain: Send + Sync {
     /// Returns the genesis hash.
     fn genesis(&self) -> GenesisHash;
 
-    /// Returns the store with the final state.
-    fn store(&self) -> &Store;
+    /// Returns the state after the last final block.
+    fn view(&self) -> Result<Arc<dyn ChainView>, StorageError>;
+
+    /// Returns the values that the block of a height has replaced; `None` if they are pruned.
+    fn replaced_values(&self, height: Height) -> Result<Option<WriteSet>, StorageError>;
 
     /// Returns the key with which the node signs commands.
     fn account_key(&self) -> Option<&SecretKey>;
@@ -70,6 +73,30 @@ pub trait SharedChain: Send + Sync {
 
     /// Proves a key in a state that includes the block of a height. Waits for the header that commits to it.
     fn prove(&self, key: StateKey, height: Height) -> BoxFuture<'_, Result<ChainProof, SqlError>>;
+}
+
+/// Snapshot of the state of a chain, with its retained history. Later blocks do not change it.
+pub trait ChainView: Send + Sync {
+    /// Returns the height of the last block.
+    fn head(&self) -> Height;
+
+    /// Returns the lowest height whose state is retained.
+    fn oldest(&self) -> Height;
+
+    /// Returns the value of a key after the block of a height; after the last block for `None`.
+    fn get(
+        &self,
+        key: &StateKey,
+        height: Option<Height>,
+    ) -> Result<Option<StateValue>, StorageError>;
+
+    /// Visits a range of rows after the block of a height; after the last block for `None`.
+    fn scan_rows(
+        &self,
+        range: RowRange<'_>,
+        height: Option<Height>,
+        visit: VisitRow<'_>,
+    ) -> Result<(), StorageError>;
 }
 
 /// Result of a command on the chain.

@@ -1,4 +1,4 @@
-//! Rows of a shared database in the store of the chain.
+//! Rows of a shared database in the state of the chain.
 
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
@@ -12,9 +12,8 @@ use pyralog_sql::query::{
     Direction, History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
 use pyralog_sql::shared::{DatabaseReader, Metadata, ReaderSecret, SharedStorage};
-use pyralog_store::View;
 
-use super::SharedChain;
+use super::{ChainView, SharedChain};
 
 /// A cursor of `pyralog_changes` is a height, and in this many low bits the number of a change in its block.
 pub(crate) const CURSOR_BITS: u32 = 20;
@@ -22,7 +21,7 @@ pub(crate) const CURSOR_BITS: u32 = 20;
 /// Keys and values of a database after a block.
 #[derive(Clone)]
 pub(crate) struct StateRows {
-    view: Arc<View>,
+    view: Arc<dyn ChainView>,
     database: Name,
     /// Height of the block; `None` for the last one.
     height: Option<Height>,
@@ -31,9 +30,8 @@ pub(crate) struct StateRows {
 impl StateRows {
     /// Returns the rows after the last final block.
     pub(crate) fn new(chain: &dyn SharedChain, database: Name) -> Result<Self, StorageError> {
-        let view = Arc::new(chain.store().view().map_err(StorageError::new)?);
         Ok(Self {
-            view,
+            view: chain.view()?,
             database,
             height: None,
         })
@@ -48,7 +46,7 @@ impl StateRows {
     }
 
     pub(crate) fn head(&self) -> Height {
-        self.view.head().height
+        self.view.head()
     }
 
     pub(crate) fn database(&self) -> &Name {
@@ -68,11 +66,8 @@ impl StateRows {
 
 impl DatabaseReader for StateRows {
     fn get(&self, key: &[u8]) -> Result<Option<StateValue>, StorageError> {
-        match (self.state_key(key), self.height) {
-            (None, _) => Ok(None),
-            (Some(key), None) => self.view.get(&key).map_err(StorageError::new),
-            (Some(key), Some(height)) => self.view.get_at(&key, height).map_err(StorageError::new),
-        }
+        self.state_key(key)
+            .map_or(Ok(None), |key| self.view.get(&key, self.height))
     }
 
     fn scan(&self, range: &KeyRange, visit: VisitRow<'_>) -> Result<(), StorageError> {
@@ -82,13 +77,7 @@ impl DatabaseReader for StateRows {
             end: &range.end,
             is_reverse: range.direction == Direction::Backward,
         };
-        match self.height {
-            None => self.view.scan_rows(range, visit).map_err(StorageError::new),
-            Some(height) => self
-                .view
-                .scan_rows_at(range, height, visit)
-                .map_err(StorageError::new),
-        }
+        self.view.scan_rows(range, self.height, visit)
     }
 }
 

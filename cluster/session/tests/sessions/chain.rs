@@ -7,22 +7,14 @@ use std::sync::{Arc, Mutex};
 use futures::future::BoxFuture;
 use pyralog_pgwire::Interrupt;
 use pyralog_primitives::action::Name;
-use pyralog_primitives::block::{Block, Header, Seal};
-use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::ChainProof;
-use pyralog_primitives::codec::{List, Version};
-use pyralog_primitives::merkle::merkle_root;
-use pyralog_primitives::state::StateKey;
-use pyralog_primitives::write_set::{CommitBatch, WriteSet};
-use pyralog_primitives::{
-    Address, CertificateHash, Compute, GenesisHash, Hash, Height, ParametersHash, SecretKey,
-    Signature, StateRoot, TimestampMs,
-};
-use pyralog_session::{SharedChain, Submitted};
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
+use pyralog_primitives::write_set::{StateValue, WriteSet};
+use pyralog_primitives::{Address, Compute, GenesisHash, Hash, Height, SecretKey, TimestampMs};
+use pyralog_session::{ChainView, SharedChain, Submitted};
 use pyralog_sql::SqlError;
 use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::MemoryDatabase;
-use pyralog_store::{Options, Store};
 
 use crate::{Server, rows};
 
@@ -31,10 +23,14 @@ pub(crate) const SHARED: &str = "freight";
 const GENESIS: GenesisHash = GenesisHash::new(Hash::ZERO);
 
 struct TestChain {
-    store: Store,
+    blocks: Mutex<Blocks>,
     database: Mutex<MemoryDatabase>,
     keys: Vec<SecretKey>,
 }
+
+/// Write sets of the blocks from height 1 on.
+#[derive(Clone, Default)]
+struct Blocks(Vec<Arc<WriteSet>>);
 
 struct Member {
     chain: Arc<TestChain>,
@@ -43,10 +39,8 @@ struct Member {
 
 /// Starts the nodes of the members `m0`, `m1` and so on. Their clients connect to a shared database that `m0` owns.
 pub(crate) async fn start_members(dir: &Path, count: u8) -> Vec<Server> {
-    let store = Store::open(&dir.join("chain"), GENESIS, Options::default()).unwrap();
-    store.initialize(&WriteSet::new(), StateRoot::ZERO).unwrap();
     let chain = Arc::new(TestChain {
-        store,
+        blocks: Mutex::default(),
         database: Mutex::new(
             MemoryDatabase::new(Name::from_static(SHARED), BTreeMap::new()).unwrap(),
         ),
@@ -75,48 +69,50 @@ pub(crate) async fn start_members(dir: &Path, count: u8) -> Vec<Server> {
     servers
 }
 
-impl TestChain {
-    fn commit(&self, write_set: WriteSet) {
-        let (head, empty) = (self.store.head().unwrap(), merkle_root(std::iter::empty()));
-        let height = head.height.next().unwrap();
-        let block = Block {
-            header: Header {
-                version: Version::V1,
-                genesis: GENESIS,
-                height,
-                time: TimestampMs::new(height.get()),
-                parent: head.block,
-                proposer: Address::new([0; 20]),
-                tx_root: empty,
-                evidence_root: empty,
-                parent_certificate: CertificateHash::ZERO,
-                state_root: StateRoot::ZERO,
-                receipts_root: empty,
-                validators_root: empty,
-                next_validators_root: empty,
-                parameters: ParametersHash::ZERO,
-                seal: Seal::Empty,
-                era: pyralog_primitives::Era::new(0),
-                first_round: pyralog_primitives::Round::FIRST,
-                attestations: Hash::ZERO,
-            },
-            transactions: List::default(),
-            evidence: List::default(),
-            parent_certificate: None,
-            attestations: None,
-        };
-        let batch = CommitBatch {
-            certificate: Certificate::Solo {
-                height,
-                value: block.id(),
-                signature: Signature::new([0; 64]),
-            },
-            block: Arc::new(block),
-            receipts: Vec::new(),
-            write_set: Arc::new(write_set),
-            state_root: StateRoot::ZERO,
-        };
-        self.store.commit(&batch).unwrap();
+impl Blocks {
+    /// Returns the write sets up to a height, or all.
+    fn up_to(&self, height: Option<Height>) -> &[Arc<WriteSet>] {
+        let height = height.unwrap_or_else(|| self.head());
+        &self.0[..usize::try_from(height.get()).unwrap()]
+    }
+}
+
+impl ChainView for Blocks {
+    fn head(&self) -> Height {
+        Height::new(self.0.len() as u64)
+    }
+
+    fn oldest(&self) -> Height {
+        Height::new(0)
+    }
+
+    fn get(
+        &self,
+        key: &StateKey,
+        height: Option<Height>,
+    ) -> Result<Option<StateValue>, StorageError> {
+        let mut latest_first = self.up_to(height).iter().rev();
+        Ok(latest_first
+            .find_map(|writes| writes.get(key))
+            .flatten()
+            .cloned())
+    }
+
+    fn scan_rows(
+        &self,
+        range: RowRange<'_>,
+        height: Option<Height>,
+        visit: VisitRow<'_>,
+    ) -> Result<(), StorageError> {
+        let mut state = WriteSet::new();
+        for writes in self.up_to(height) {
+            state.extend(WriteSet::clone(writes));
+        }
+        let _ = state
+            .rows(&range)
+            .filter_map(|(key, value)| Some((key, value?)))
+            .try_for_each(|(key, value)| visit(key, value));
+        Ok(())
     }
 }
 
@@ -125,8 +121,18 @@ impl SharedChain for Member {
         GENESIS
     }
 
-    fn store(&self) -> &Store {
-        &self.chain.store
+    fn view(&self) -> Result<Arc<dyn ChainView>, StorageError> {
+        Ok(Arc::new(self.chain.blocks.lock().unwrap().clone()))
+    }
+
+    fn replaced_values(&self, height: Height) -> Result<Option<WriteSet>, StorageError> {
+        let blocks = self.chain.blocks.lock().unwrap();
+        let before = Some(Height::new(height.get() - 1));
+        let mut replaced = WriteSet::new();
+        for (key, _) in blocks.up_to(Some(height)).last().unwrap().iter() {
+            replaced.set(key.clone(), blocks.get(key, before)?);
+        }
+        Ok(Some(replaced))
     }
 
     fn account_key(&self) -> Option<&SecretKey> {
@@ -172,7 +178,7 @@ impl SharedChain for Member {
                     value,
                 );
             }
-            self.chain.commit(writes);
+            self.chain.blocks.lock().unwrap().0.push(Arc::new(writes));
             Ok(Submitted::Applied(effects.outcome))
         })
     }

@@ -209,7 +209,7 @@ pub(crate) enum CliError {
     #[error(transparent)]
     VerifyDatabase(#[from] pyralog_pyramid::VerifyError),
     #[error(transparent)]
-    CopyDatabase(#[from] pyralog_store::CheckpointError),
+    CopyDatabase(#[from] pyralog_kv::CheckpointError),
 
     // Signing guard (slashing protection).
     #[error(

@@ -206,8 +206,8 @@ const fn exit_of_database(problem: &pyralog_pyramid::OpenError) -> Exit {
     }
 }
 
-const fn exit_of_store(problem: &pyralog_store::OpenError) -> Exit {
-    use pyralog_store::OpenError;
+const fn exit_of_store(problem: &pyralog_kv::OpenError) -> Exit {
+    use pyralog_kv::OpenError;
     match problem {
         OpenError::InUse { .. } => Exit::InUse,
         OpenError::NotAStore { .. }
@@ -219,13 +219,13 @@ const fn exit_of_store(problem: &pyralog_store::OpenError) -> Exit {
         | OpenError::LostWrites { .. }
         | OpenError::Io { .. }
         | OpenError::Read(_)
-        | OpenError::Rollback { .. } => Exit::Io,
+        | OpenError::Interrupted { .. } => Exit::Io,
     }
 }
 
-const fn exit_of_copy(problem: &pyralog_store::CheckpointError) -> Exit {
+const fn exit_of_copy(problem: &pyralog_kv::CheckpointError) -> Exit {
     match problem {
-        pyralog_store::CheckpointError::Exists { .. } => Exit::Runtime,
+        pyralog_kv::CheckpointError::Exists { .. } => Exit::Runtime,
         _ => Exit::Io,
     }
 }

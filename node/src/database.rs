@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_config::{DatabaseAuth, DatabaseSettings};
+use pyralog_kv::Options;
 use pyralog_pgwire::{Authentication, Limits, Settings, Tls};
 use pyralog_session::{Database, PasswordError, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use pyralog_files::OpenError as OpenFileError;
+use pyralog_kv::OpenError as StoreError;
 use pyralog_primitives::Address;
 use pyralog_replica::OpenError;
 use pyralog_signer::{ClientError, FileError};
-use pyralog_store::OpenError as StoreError;
 use pyralog_swarm::StartError;
 
 use crate::abci::AbciError;

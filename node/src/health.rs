@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pyralog_api::{CheckStatus, CheckView, HealthView};
+use pyralog_kv::DiskSpace;
 use pyralog_primitives::{DurationMs, TimestampMs};
 use pyralog_session::Database;
-use pyralog_store::{DiskSpace, Store};
+use pyralog_store::Store;
 use pyralog_swarm::SwarmHandle;
 use pyralog_telemetry::health::{Check, CheckState, HealthReport};
 use pyralog_telemetry::metrics::Metrics;

@@ -230,7 +230,7 @@ mod tests {
     fn star_matches_any_subfolder() {
         assert_eq!(policy("consensus/pbft").component, Engine);
         assert_eq!(policy("consensus/safety").component, Safety);
-        assert_eq!(policy("cluster/store").component, Cluster);
+        assert_eq!(policy("cluster/kv").component, Cluster);
         assert_eq!(policy("cluster/tree").component, Tree);
         assert!(Policy::of("cluster").is_none());
         assert!(Policy::of("util").is_none());
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn table_keeps_the_layers_separate() {
-        for below in ["cluster/store", "p2p", "consensus", "consensus/pbft"] {
+        for below in ["cluster/kv", "p2p", "consensus", "consensus/pbft"] {
             assert!(!policy(below).may_use(Chain), "{below}");
         }
         assert!(!policy("cli").may_use(Node) && policy("cli").may_use(Api));

@@ -7,11 +7,11 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
+use pyralog_kv::Options;
 use pyralog_pgwire::{Authentication, ScramVerifier, Settings, serve};
 use pyralog_server::MemberDir;
 use pyralog_session::{Database, ROWS, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;

@@ -1,7 +1,7 @@
 //! `pyralog db`.
 
+use pyralog_kv::Options;
 use pyralog_pyramid::Pyramid;
-use pyralog_store::Options;
 
 use crate::shell::Shell;
 

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
+use pyralog_kv::Options;
 use pyralog_session::{Database, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_store::Options;
 
 use crate::shell::{Run, Shell};
 

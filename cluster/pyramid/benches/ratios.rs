@@ -19,6 +19,10 @@ use chain::Chain;
 use futures::executor::block_on;
 use futures::future::join_all;
 use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
+use pyralog_kv::{
+    AccessPattern, Batch, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options,
+    RowError, RowKey, RowValue, Rows,
+};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::vote::VoteKind;
@@ -33,10 +37,6 @@ use pyralog_sql::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, ReadVersion, SessionId, Write,
 };
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder};
-use pyralog_store::{
-    AccessPattern, Batch, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options,
-    RowError, RowKey, RowValue, Rows,
-};
 use tokio::sync::oneshot;
 
 /// Number of concurrent writers.

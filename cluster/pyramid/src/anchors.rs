@@ -3,11 +3,11 @@
 //! An anchor is not part of the partition's content: it follows from the chain, and the record log does not
 //! contain it.
 
+use pyralog_kv::{Durability, ReadError, RowError, ScanKind};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::merkle::{Extension, MerkleRoot, Peaks};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::Anchor;
-use pyralog_store::{Durability, ReadError, RowError, ScanKind};
 
 use crate::commit_group::CommitGroup;
 use crate::error::CommitError;

@@ -36,11 +36,9 @@ use futures::executor::block_on;
 use pyralog_archive::{
     Archive, ArchiveFile, ArchivedVersion, Cause, Location, VERSION_COUNT_MAX, encode_file,
 };
+use pyralog_kv::{DatabaseMetadata as _, Durability, ReadError, Rows as _, ScanKind, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_sql::command::TableId;
-use pyralog_store::{
-    DatabaseMetadata as _, Durability, ReadError, Rows as _, ScanKind, StoreStopped,
-};
 use tokio::sync::OwnedMutexGuard;
 
 use self::cache::FileCache;

@@ -12,6 +12,9 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{Builder, JoinHandle};
 
+use pyralog_kv::{
+    Batch, Database, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind, corrupt_row,
+};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{
@@ -20,9 +23,6 @@ use pyralog_records::{
 use pyralog_sql::command::{
     Command, ErasedContent, KEY_PREFIX_BYTES, Key, PartitionReader, ReadVersion, TableId, Write,
     find_conflict,
-};
-use pyralog_store::{
-    Batch, Database, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind, corrupt_row,
 };
 
 use crate::erasure::erase_columns;

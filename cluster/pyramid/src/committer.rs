@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
+use pyralog_kv::{Durability, ReadError};
 use pyralog_primitives::Hash;
 use pyralog_sql::command::Command;
-use pyralog_store::{Durability, ReadError};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::archive::ArchiveGuard;

@@ -4,13 +4,13 @@
 //! [`TableId::ERASED_COLUMNS`]. So an audit knows which content may be missing, and reports any other.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::{RowError, RowValue as _};
 use pyralog_primitives::LeafIndex;
 use pyralog_records::{
     ColumnValues, Operation, RecordSalts, Schema, TransactionNumber, push_value,
 };
 use pyralog_sql::Datum;
 use pyralog_sql::command::{TableId, Write};
-use pyralog_store::{RowError, RowValue as _};
 
 use crate::header::ClusterId;
 use crate::rows::StoredRow;

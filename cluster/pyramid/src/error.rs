@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::{ReadError, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SchemaHash, ValuesError};
 use pyralog_sql::command::{COMMAND_BYTES_MAX, Conflict, InvalidCommand, Key};
-use pyralog_store::{ReadError, StoreStopped};
 
 use crate::header::PartitionId;
 use crate::replication::LogError;
@@ -22,7 +22,7 @@ pub enum OpenError {
     },
     /// The database cannot be opened.
     #[error(transparent)]
-    Store(#[from] pyralog_store::OpenError),
+    Store(#[from] pyralog_kv::OpenError),
     /// A row cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
@@ -34,7 +34,7 @@ pub enum OpenError {
 impl OpenError {
     /// Reports whether another process has the database open.
     pub fn is_in_use(&self) -> bool {
-        matches!(self, Self::Store(pyralog_store::OpenError::InUse { .. }))
+        matches!(self, Self::Store(pyralog_kv::OpenError::InUse { .. }))
     }
 }
 

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::{DatabaseKind, DatabaseMetadata};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::merkle::Peaks;
 use pyralog_primitives::{Hash, LeafCount, TimestampMs};
-use pyralog_store::{DatabaseKind, DatabaseMetadata};
 
 use crate::rows::FAMILIES;
 

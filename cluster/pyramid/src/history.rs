@@ -7,6 +7,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
+use pyralog_kv::{Cursor, ReadError, Rows, ScanKind, corrupt_row};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::TransactionNumber;
 use pyralog_sql::command::WRITE_COUNT_MAX;
@@ -14,7 +15,6 @@ use pyralog_sql::query::{
     History as SqlHistory, KeyRange, RetainedVersions, RowVersion, StorageError,
     StoredRow as SqlRow,
 };
-use pyralog_store::{Cursor, ReadError, Rows, ScanKind, corrupt_row};
 
 use crate::error::SnapshotError;
 use crate::rows::{

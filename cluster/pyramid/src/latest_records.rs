@@ -11,12 +11,12 @@ use std::sync::{MutexGuard, PoisonError};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::executor::block_on;
+use pyralog_kv::{ReadError, Reader, RowError, RowValue as _, ScanKind, corrupt_row};
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex};
 use pyralog_records::{BitmapChunk, ColumnValues, LatestRecords, push_value};
 use pyralog_sql::Datum;
 use pyralog_sql::command::{KEY_PREFIX_BYTES, Key, TableId, Write};
-use pyralog_store::{ReadError, Reader, RowError, RowValue as _, ScanKind, corrupt_row};
 
 use crate::committer::commit_alone;
 use crate::error::MaintenanceError;

@@ -1,6 +1,6 @@
 //! Partitions of a database: rows with their history and provable records.
 //!
-//! A [`Pyramid`] contains the partitions of one node in a [`Database`](pyralog_store::Database).
+//! A [`Pyramid`] contains the partitions of one node in a [`Database`](pyralog_kv::Database).
 //! Each partition is a set of rows and index entries that changes only by
 //! [commands](pyralog_sql::command). Every change of a row appends a
 //! [record](pyralog_records) to the record log of the partition.
@@ -31,7 +31,7 @@
 //! - after any crash, rows, index entries, history and record log agree;
 //! - the same commands in the same order give the same rows and record log on every machine.
 //!
-//! Failure model: that of [`pyralog_store`]. After a failed write the pyramid accepts no
+//! Failure model: that of [`pyralog_kv`]. After a failed write the pyramid accepts no
 //! commands any more; reads continue.
 //!
 //! The rows on disk are specified on the page "Partitions on disk" of the book.

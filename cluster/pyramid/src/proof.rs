@@ -1,10 +1,10 @@
 //! Proofs of records.
 
+use pyralog_kv::{ReadError, Reader, RowError, RowKey, ScanKind, corrupt_row};
 use pyralog_primitives::kernel::{RawHash, hash_pairs};
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot, NodePosition, prove_inclusion};
 use pyralog_primitives::{Domain, Hash, LeafCount, LeafIndex};
 use pyralog_records::{DisclosedRecord, Schema};
-use pyralog_store::{ReadError, Reader, RowError, RowKey, ScanKind, corrupt_row};
 
 use crate::commit_group::NODE_LEVELS;
 use crate::error::SnapshotError;

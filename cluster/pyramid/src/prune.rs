@@ -5,11 +5,11 @@
 //! so in steps, each with its progress; an interrupted pruning continues with the next one. The
 //! leaves of all records stay, so every proof stays valid.
 
+use pyralog_kv::{Batch, Durability, ReadError, Reader, RowValue, ScanKind};
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::command::{Command, CommandId, CommandNumber, SessionId, Write};
-use pyralog_store::{Batch, Durability, ReadError, Reader, RowValue, ScanKind};
 
 use crate::commit_group::is_expired;
 use crate::error::{CommitError, MaintenanceError, Rejection};
@@ -94,7 +94,7 @@ impl Pyramid {
         self.shared.write(batch, durability, "pruning")?;
         partition.header = header;
         let pruned = usize::try_from(end - first).expect("a step is short");
-        database.count_removed_rows(pruned)?;
+        database.writer()?.count_removed_rows(pruned);
         Ok(true)
     }
 }

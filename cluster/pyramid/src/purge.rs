@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use pyralog_store::{Database, Durability, Family, Rows, StoreStopped};
+use pyralog_kv::{Database, Durability, Family, Rows, StoreStopped};
 
 use crate::header::{Metadata, PartitionId};
 use crate::pyramid::{Partition, Pyramid, Shared};

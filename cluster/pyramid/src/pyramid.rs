@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, mpsc};
 use std::thread::{Builder, JoinHandle};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
-use pyralog_sql::command::{COMMAND_BYTES_MAX, Command, TableId};
-use pyralog_sql::{IndexId, KeyBuilder};
-use pyralog_store::{
+use pyralog_kv::{
     Batch, CheckpointError, Database, DatabaseMetadata as _, Durability, Options, ReadError,
     Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
 };
+use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
+use pyralog_sql::command::{COMMAND_BYTES_MAX, Command, TableId};
+use pyralog_sql::{IndexId, KeyBuilder};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::archive::ArchiveState;

@@ -15,11 +15,11 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::future::BoxFuture;
+use pyralog_kv::{Durability, ReadError, StoreStopped};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{Domain, LeafCount};
 use pyralog_sql::command::{Command, CommandId};
-use pyralog_store::{Durability, ReadError, StoreStopped};
 
 use crate::commit_group::CommitGroup;
 use crate::committer::write_group;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_kv::{ReadError, RowError, corrupt_row};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::{Bytes, Canonical as _};
 use pyralog_primitives::{LeafCount, LeafIndex};
@@ -9,7 +10,6 @@ use pyralog_records::{
     DisclosedRecord, LatestProof, Operation, PROVED_RECORD_COUNT_MAX, ProvedRecord,
     ROW_PROOF_BYTES_MAX, RowProof, Schema, SchemaHash, long_values,
 };
-use pyralog_store::{ReadError, RowError, corrupt_row};
 
 use crate::error::SnapshotError;
 use crate::latest_records::LatestBits;

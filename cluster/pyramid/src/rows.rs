@@ -4,13 +4,13 @@
 //! Numbers in keys are big-endian.
 
 use borsh::BorshDeserialize as _;
+use pyralog_kv::AccessPattern::{PointReads, RangeScans};
+use pyralog_kv::{Family, RowError, RowKey, RowValue, Rows};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, RecordSalts, RecordSecret, TransactionNumber};
 use pyralog_sql::command::{KEY_PREFIX_BYTES, Key, SessionId};
-use pyralog_store::AccessPattern::{PointReads, RangeScans};
-use pyralog_store::{Family, RowError, RowKey, RowValue, Rows};
 
 use crate::header::{PartitionHeader, PartitionId};
 

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::RowError;
 use pyralog_primitives::codec::{Bytes, Canonical};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::{Column, ColumnValues, Schema, SchemaHash, push_value};
 use pyralog_sql::command::{ErasedContent, Key, NewRow, TableId, Write};
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, KeyLayout};
-use pyralog_store::RowError;
 
 use crate::header::ClusterId;
 

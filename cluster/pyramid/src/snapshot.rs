@@ -8,13 +8,13 @@ use std::cmp::Ordering;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Weak};
 
+use pyralog_kv::{
+    Cursor, ReadError, Reader, RowError, RowKey, RowValue, ScanKind, Snapshot, corrupt_row,
+};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, Schema};
 use pyralog_sql::command::{ErasedContent, ReadVersion};
 use pyralog_sql::query::Direction;
-use pyralog_store::{
-    Cursor, ReadError, Reader, RowError, RowKey, RowValue, ScanKind, Snapshot, corrupt_row,
-};
 
 use crate::archive::ArchiveState;
 use crate::erasure::ColumnEffect;
@@ -648,7 +648,7 @@ pub(crate) fn encode<'a>(key: &impl RowKey<'a>) -> Vec<u8> {
 /// Reads a stored row and checks that it can be decoded.
 fn read_row<R>(reader: &Reader<'_>, key: PartitionKey<'_>) -> Result<Option<Vec<u8>>, ReadError>
 where
-    R: for<'a> pyralog_store::Rows<Key<'a> = PartitionKey<'a>, Value<'a> = ValueBytes<'a>>,
+    R: for<'a> pyralog_kv::Rows<Key<'a> = PartitionKey<'a>, Value<'a> = ValueBytes<'a>>,
 {
     reader.get::<R, _>(&key, |value| {
         StoredRow::read(value.0)?;

@@ -5,8 +5,8 @@
 
 use std::ops::ControlFlow;
 
+use pyralog_kv::{MemoryRead, RowError, RowValue as _, ScanKind};
 use pyralog_sql::query::{History, KeyRange, Storage, StorageError, StoredRow as SqlRow};
-use pyralog_store::{MemoryRead, RowError, RowValue as _, ScanKind};
 use tokio::task::block_in_place;
 
 use crate::rows::{Current, IndexTarget, StoredRow, ValueBytes};

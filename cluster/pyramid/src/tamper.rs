@@ -1,7 +1,7 @@
 //! Manipulation of stored rows, to show that an audit finds it.
 
+use pyralog_kv::{Durability, RowValue as _, ScanKind};
 use pyralog_records::Schema;
-use pyralog_store::{Durability, RowValue as _, ScanKind};
 
 use crate::error::MaintenanceError;
 use crate::header::PartitionId;

@@ -14,9 +14,9 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use pyralog_kv::{Reader, ScanKind};
 use pyralog_records::Anchor;
 use pyralog_sql::command::TableId;
-use pyralog_store::{Reader, ScanKind};
 
 use self::log_check::CheckedLog;
 use self::record_check::{CheckedRows, Comparison};

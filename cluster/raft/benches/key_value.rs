@@ -12,15 +12,15 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
+use pyralog_kv::{
+    AccessPattern, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options, RowError,
+    RowKey, RowValue, Rows,
+};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{Hash, SecretKey};
 use pyralog_raft::{
     Applied, ElectionTiming, Group, GroupId, LogStore, Member, MemberId, RaftHost, Snapshot,
     SnapshotInstaller, StateMachine, TcpNetwork,
-};
-use pyralog_store::{
-    AccessPattern, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options, RowError,
-    RowKey, RowValue, Rows,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};

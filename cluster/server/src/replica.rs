@@ -15,10 +15,10 @@ use std::time::{Duration, Instant};
 
 use borsh::BorshDeserialize as _;
 use bytes::Bytes;
+use pyralog_kv::Options;
 use pyralog_pyramid::{ClusterId, PartitionId, Pyramid};
 use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
 use pyralog_session::ROWS;
-use pyralog_store::Options;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use tokio::sync::watch;
 use tokio::task::block_in_place;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 
 use futures::future::join_all;
 use pyralog_kit::measure::{Clock, Comparison, compare_by};
+use pyralog_kv::Options;
 use pyralog_pgwire::session::{Execution, Login};
 use pyralog_pgwire::{Authentication, Backend, Interrupt, Session, Settings, serve};
 use pyralog_primitives::codec::{Bytes, List, Version};
@@ -19,7 +20,6 @@ use pyralog_sql::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, ReadVersion, SessionId, Write,
 };
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, Text};
-use pyralog_store::Options;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
@@ -155,7 +155,7 @@ fn find_table(snapshot: &PartitionSnapshot) -> u32 {
     let scanned = snapshot.scan(
         &1_024_u32.to_be_bytes(),
         &[0xff; 8],
-        pyralog_store::ScanKind::Cached,
+        pyralog_kv::ScanKind::Cached,
         |key, _| {
             let first = key.first_chunk().expect("a key begins with its table");
             table = u32::from_be_bytes(*first);

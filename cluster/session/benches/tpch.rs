@@ -14,12 +14,12 @@ use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use pyralog_kv::Options;
 use pyralog_pgwire::session::{Execution, Login};
 use pyralog_pgwire::{Backend as _, Interrupt, Session as _};
 use pyralog_session::{ClientSession, Database, Statement, Users};
 use pyralog_sql::catalog::Name;
 use pyralog_sql::{ColumnType, Datum};
-use pyralog_store::Options;
 use tpchgen::generators::{
     CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator,
     PartSuppGenerator, RegionGenerator, SupplierGenerator,

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures::executor::block_on;
+use pyralog_kv::{Options, StoreStopped};
 use pyralog_obelisk::{BatchSize, ClockError, IssueError, Obelisk, SystemClock, WorkerId};
 use pyralog_pgwire::session::Login;
 use pyralog_pgwire::{Backend, Interrupt, ScramVerifier};
@@ -31,7 +32,6 @@ use pyralog_sql::query::{Limits, MemoryPool, StorageError};
 use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_sql::{SqlError, SqlState, Timestamp};
-use pyralog_store::{Options, StoreStopped};
 use tokio::task::block_in_place;
 use tracing::warn;
 

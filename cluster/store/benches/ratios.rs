@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
+use pyralog_kv::Options;
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;
@@ -25,7 +26,7 @@ use pyralog_primitives::{
     Address, Amount, BlockId, CertificateHash, Compute, GenesisHash, Hash, Height, Nonce,
     ParametersHash, PublicKey, Signature, StateRoot, TimestampMs, TransactionId,
 };
-use pyralog_store::{Head, Options, Store};
+use pyralog_store::{Head, Store};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 

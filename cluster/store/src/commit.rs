@@ -3,6 +3,7 @@
 //! The batch is ordered by family, in the order of their declaration, and by key within a
 //! family, so that adjacent rows are inserted into the memtables together.
 
+use pyralog_kv::{Batch, Durability, Family, ReadError};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::Canonical;
@@ -11,10 +12,8 @@ use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockId, Height, StateRoot};
 
 use crate::Store;
-use crate::engine::{Batch, Durability};
-use crate::error::{CommitError, ReadError};
+use crate::error::CommitError;
 use crate::families;
-use crate::family::Family;
 use crate::metadata::{Head, Metadata};
 use crate::postings::Postings;
 use crate::receipt_row::ReceiptRow;
@@ -44,7 +43,7 @@ impl Store {
         let batch = self.commit_batch(commit, &rows, head)?;
         let next = Metadata {
             head: Some(head),
-            has_events: metadata.has_events || self.database.options.index_events,
+            has_events: metadata.has_events || self.database.options().index_events,
             ..metadata
         };
         self.database
@@ -65,7 +64,7 @@ impl Store {
     ) -> Result<Batch<'_>, CommitError> {
         let height = head.height;
         let bytes = commit.block.transactions.len() * BATCH_BYTES_PER_TRANSFER;
-        let mut batch = self.database.engine.batch_with_capacity(bytes);
+        let mut batch = self.database.batch_with_capacity(bytes);
         batch
             .put_canonical::<Blocks, _>(&height, &commit.block)
             .map_err(too_long::<Block>(families::BLOCKS))?;
@@ -78,7 +77,7 @@ impl Store {
         batch.put::<Receipts>(&height, &receipts);
         batch.put::<BlockIds>(&head.block, &height);
         put_transactions(&mut batch, commit, height);
-        if self.database.options.index_events {
+        if self.database.options().index_events {
             put_events(&mut batch, commit, height);
         }
         self.put_state(&mut batch, rows, height)?;
@@ -93,7 +92,7 @@ impl Store {
             block: BlockId::ZERO,
             root,
         };
-        let mut batch = self.database.engine.batch();
+        let mut batch = self.database.batch();
         let rows = StateRows::of(write_set);
         for (row, value) in rows.iter() {
             if let Some(value) = value {
@@ -118,7 +117,7 @@ impl Store {
         let unknown = rows.iter().zip(&known);
         let unknown = unknown.filter(|(_, known)| matches!(known, Lookup::Miss(_)));
         let unknown = unknown.map(|((row, _), _)| row.0);
-        let reader = self.database.engine.reader();
+        let reader = self.database.reader();
         let mut read = reader.get_sorted::<State>(unknown)?.into_iter();
         for (row, value) in rows.iter() {
             match value {

@@ -1,7 +1,7 @@
 //! Column families of a chain.
 
-use crate::family::AccessPattern::{LargeRows, PointReads, RangeScans};
-use crate::family::Family;
+use pyralog_kv::AccessPattern::{LargeRows, PointReads, RangeScans};
+use pyralog_kv::Family;
 
 /// Blocks by height.
 pub const BLOCKS: Family = Family::new("blocks", LargeRows).with_small_memtables();

@@ -1,14 +1,13 @@
 //! Deletion of the rows of one height in all families.
 
+use pyralog_kv::{Batch, ReadError, Reader, RowError, RowKey, RowValue, corrupt_row};
 use pyralog_primitives::Height;
 
-use crate::engine::{Batch, Reader, corrupt_row};
-use crate::error::ReadError;
 use crate::metadata::Metadata;
 use crate::receipt_row::decode_receipts;
 use crate::rows::{
     BlockIds, Blocks, Certificates, Changes, EventKey, Events, PreviousValue, Receipts, Roots,
-    RowError, RowKey, RowValue, Transactions, VersionKey, Versions,
+    Transactions, VersionKey, Versions,
 };
 use crate::state_row::StateRow;
 use crate::term::terms_of;

@@ -10,7 +10,7 @@
 //!                                └▶ view, get_at, block, events   many readers
 //! ```
 //!
-//! All data is in the column families of `RocksDB`, one for each [`Family`] of rows. A
+//! All data is in the column families of `RocksDB`, one for each [family](families) of rows. A
 //! commit is one batch over all of them, synced once, so after a power loss the store is
 //! at one height, complete. There is no redundant copy of the state that could diverge:
 //! - the state tree is not stored. A node builds it from the values at startup and
@@ -26,40 +26,25 @@
 //!   head are consistent;
 //! - a failed open changes nothing;
 //! - no bytes on disk make this crate panic;
-//! - after a failed write, nothing is written any more ([`StoreStopped`]).
+//! - after a failed write, nothing is written any more ([`StoreStopped`](pyralog_kv::StoreStopped)).
 //!
-//! Failure model: processes can crash at any moment. Power can fail at any moment;
-//! unsynced data is then present, absent, partial or garbage, in any order. Synced data
-//! persists unless the disk corrupts it, which is detected and never repaired. A disk
-//! that acknowledges a sync and loses the data is detected only if the count of
-//! acknowledged writes survived.
+//! Failure model: that of [`pyralog_kv`].
 //!
-//! Bounded resources: the write-ahead log (128 MiB, after which memtables are flushed),
-//! memtables (256 MiB), the block cache ([`Options::cache`]), the cache of recent values
-//! (64 MiB), the engine's info logs (16 MiB), a page of events ([`MATCH_COUNT_MAX`]), the
-//! batches of pruning and rollback. Only the state itself and the retained heights take
-//! unbounded space.
+//! Bounded resources, besides those of the database: the cache of recent values (64 MiB), a
+//! page of events ([`MATCH_COUNT_MAX`]), the batches of pruning and rollback. Only the state
+//! itself and the retained heights take unbounded space.
 //!
 //! The row formats are specified on the page "The store on disk" of the book.
 
-mod checkpoint;
 mod commit;
-mod crc32c;
-mod database;
-mod engine;
 mod error;
 pub mod families;
-mod family;
-mod files;
 mod height_rows;
-mod log_file;
 mod metadata;
-mod options;
 mod postings;
 mod prune;
 mod read;
 mod receipt_row;
-mod recovery;
 mod rollback;
 mod rows;
 mod shared_rows;
@@ -71,21 +56,15 @@ mod term;
 mod verify;
 mod view;
 
-pub use checkpoint::CheckpointError;
-pub use database::{Database, DatabaseKind, DatabaseMetadata, DiskSpace, Writer};
-pub use engine::{Batch, Cursor, Durability, MemoryRead, Reader, ScanKind, Snapshot, corrupt_row};
 pub use error::{
-    CommitError, HistoryError, InitializeError, OpenError, PruneError, ReadError, RollbackError,
-    StoreStopped, TreeError, ViewError,
+    CommitError, HistoryError, InitializeError, PruneError, RollbackError, TreeError, ViewError,
 };
-pub use family::{AccessPattern, Family};
 pub use metadata::Head;
-pub use options::Options;
 pub use read::{EventQueryPage, MATCH_COUNT_MAX};
-pub use rows::{RowError, RowKey, RowValue, Rows, TransactionLocation};
+pub use rows::TransactionLocation;
 pub use snapshot::{ExportError, ImportError, SNAPSHOT_VERSION, import};
 pub use state_row::StateKind;
 pub use store::Store;
 pub use term::SearchTerm;
-pub use verify::{RowCounts, VerifyError, count};
+pub use verify::StoreVerifyError;
 pub use view::{NamespaceEntry, View};

@@ -3,10 +3,10 @@
 //! Every write batch updates this row, so it is always consistent with the other rows.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::{DatabaseKind, DatabaseMetadata};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{BlockId, GenesisHash, Hash, Height, StateRoot};
 
-use crate::database::{DatabaseKind, DatabaseMetadata};
 use crate::families;
 
 /// Last block of the store.

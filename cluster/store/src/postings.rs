@@ -4,7 +4,7 @@
 //! significant first; all bytes except the last have the high bit set. If every
 //! transaction of a block has a term, each takes one byte.
 
-use crate::rows::{RowError, RowValue};
+use pyralog_kv::{RowError, RowValue};
 
 const CONTINUATION_BIT: u8 = 0x80;
 

@@ -1,5 +1,6 @@
 //! Queries for blocks, receipts and indexes.
 
+use pyralog_kv::{CanonicalValue, ReadError, RowError, RowKey, Rows, ScanKind, corrupt_row};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::receipt::Receipt;
@@ -7,13 +8,11 @@ use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{BlockId, Height, StateRoot, TransactionId};
 
 use crate::Store;
-use crate::engine::{ScanKind, corrupt_row};
-use crate::error::ReadError;
 use crate::height_rows::for_each_version;
 use crate::receipt_row::decode_receipts;
 use crate::rows::{
-    BlockIds, Blocks, CanonicalValue, Certificates, EventKey, Events, Receipts, Roots, RowError,
-    RowKey, Rows, TransactionLocation, Transactions, ValueBytes,
+    BlockIds, Blocks, Certificates, EventKey, Events, Receipts, Roots, TransactionLocation,
+    Transactions, ValueBytes,
 };
 use crate::term::SearchTerm;
 use crate::view::decode_value;
@@ -55,11 +54,7 @@ impl Store {
 
     /// Returns the height of a block, if retained.
     pub fn block_height(&self, block: BlockId) -> Result<Option<Height>, ReadError> {
-        let height = self
-            .database
-            .engine
-            .reader()
-            .get::<BlockIds, _>(&block, Ok)?;
+        let height = self.database.reader().get::<BlockIds, _>(&block, Ok)?;
         Ok(height.filter(|height| self.database.metadata().has_block(*height)))
     }
 
@@ -70,7 +65,6 @@ impl Store {
     ) -> Result<Option<TransactionLocation>, ReadError> {
         let place = self
             .database
-            .engine
             .reader()
             .get::<Transactions, _>(&transaction, Ok)?;
         Ok(place.filter(|place| self.database.metadata().has_block(place.height)))
@@ -97,7 +91,6 @@ impl Store {
     pub fn state_root(&self, height: Height) -> Result<Option<StateRoot>, ReadError> {
         let root = self
             .database
-            .engine
             .reader()
             .get::<Roots, _>(&height, |row| Ok(row.root))?;
         Ok(root.filter(|_| height >= self.database.metadata().oldest))
@@ -107,7 +100,7 @@ impl Store {
     /// before it.
     pub fn revert_write_set(&self, height: Height) -> Result<WriteSet, ReadError> {
         let mut back = WriteSet::new();
-        for_each_version(&self.database.engine.reader(), height, |row, before| {
+        for_each_version(&self.database.reader(), height, |row, before| {
             let value = before.0.map(ValueBytes).map(decode_value).transpose()?;
             back.set(row.key()?, value);
             Ok(())
@@ -128,7 +121,7 @@ impl Store {
         let height = from.height.max(metadata.oldest);
         let mut start = Vec::new();
         EventKey { term, height }.write(&mut start);
-        let reader = self.database.engine.reader();
+        let reader = self.database.reader();
         let mut rows = reader.scan::<Events>(&start, ScanKind::Cached);
         let mut places = Vec::new();
         loop {
@@ -174,7 +167,7 @@ impl Store {
         if !self.database.metadata().has_block(height) {
             return Ok(None);
         }
-        let reader = self.database.engine.reader();
+        let reader = self.database.reader();
         match reader.get::<R, T>(&height, &take)? {
             Some(found) => Ok(Some(found)),
             // The height may have been pruned or rolled back since the check.

@@ -4,10 +4,9 @@
 //! count u32 ‖ end of each receipt, u32, from the first one's start ‖ receipts
 //! ```
 
+use pyralog_kv::{RowError, RowValue};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::receipt::Receipt;
-
-use crate::rows::{RowError, RowValue};
 
 const NUMBER_BYTES: usize = size_of::<u32>();
 

@@ -4,12 +4,11 @@
 //! store is consistent after every step. The start of the rollback is made durable first:
 //! an interrupted rollback is completed the next time the store is opened.
 
+use pyralog_kv::{Batch, Durability, OpenError, ReadError, Writer};
 use pyralog_primitives::Height;
 
 use crate::Store;
-use crate::database::Writer;
-use crate::engine::{Batch, Durability};
-use crate::error::{OpenError, ReadError, RollbackError};
+use crate::error::RollbackError;
 use crate::height_rows::{delete_block, delete_versions};
 use crate::metadata::{Head, Metadata};
 use crate::rows::{Roots, State, ValueBytes};
@@ -36,7 +35,7 @@ impl Store {
             rollback_to: Some(to),
             ..metadata
         };
-        let batch = self.database.engine.batch();
+        let batch = self.database.batch();
         self.database
             .write(&mut writer, batch, next, Durability::Synced, || {
                 format!("starting a rollback to height {to}")
@@ -50,8 +49,8 @@ impl Store {
             return Ok(());
         };
         let finish = || self.revert_blocks_above(&mut *self.database.writer()?, to);
-        finish().map_err(|error| OpenError::Rollback {
-            to,
+        finish().map_err(|error| OpenError::Interrupted {
+            operation: format!("rollback to height {to}"),
             source: Box::new(error),
         })
     }
@@ -60,7 +59,7 @@ impl Store {
         while self.database.metadata().rollback_to.is_some() {
             let metadata = self.database.metadata();
             let head = metadata.head.ok_or(RollbackError::NotInitialized)?.height;
-            let mut batch = self.database.engine.batch();
+            let mut batch = self.database.batch();
             let below = self.revert_height(&mut batch, &metadata, head)?;
             let is_last = below.height <= to;
             let next = Metadata {
@@ -88,7 +87,7 @@ impl Store {
         metadata: &Metadata,
         height: Height,
     ) -> Result<Head, ReadError> {
-        let reader = self.database.engine.reader();
+        let reader = self.database.reader();
         delete_versions(&reader, batch, height, |batch, row, before| {
             match before.0 {
                 Some(value) => batch.put::<State>(&row, &ValueBytes(value)),

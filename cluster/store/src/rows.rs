@@ -5,63 +5,16 @@
 //!
 //! Invariant: decoding never panics, whatever the bytes are.
 
+use pyralog_kv::{CanonicalValue, Family, RowError, RowKey, RowValue, Rows};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::{Canonical, DecodeError};
 use pyralog_primitives::{BlockId, Hash, Height, StateRoot, TransactionId};
 
 use crate::families;
-use crate::family::Family;
 use crate::postings::Postings;
 use crate::receipt_row::ReceiptRow;
 use crate::state_row::StateRow;
 use crate::term::SearchTerm;
-
-/// Cause of a corrupt row.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RowError {
-    /// A row that other rows refer to is missing.
-    #[error("the row is missing")]
-    Missing,
-    /// The row is too short or too long.
-    #[error("the length is wrong")]
-    Length,
-    /// A name is invalid.
-    #[error("a name is invalid")]
-    Name,
-    /// A field has an invalid value.
-    #[error("a field has an invalid value")]
-    Invalid,
-    /// The row is not the canonical encoding of a value.
-    #[error(transparent)]
-    Encoding(#[from] DecodeError),
-}
-
-/// Key and value types of a family. The implementing types have no values.
-pub trait Rows {
-    /// Family of the rows.
-    const FAMILY: Family;
-    /// Key type.
-    type Key<'a>: RowKey<'a>;
-    /// Value type.
-    type Value<'a>: RowValue<'a>;
-}
-
-/// Key of a row.
-pub trait RowKey<'a>: Sized {
-    /// Appends the encoded key.
-    fn write(&self, row: &mut Vec<u8>);
-    /// Decodes a key. It must not panic, whatever the bytes are.
-    fn read(row: &'a [u8]) -> Result<Self, RowError>;
-}
-
-/// Value of a row.
-pub trait RowValue<'a>: Sized {
-    /// Appends the encoded value.
-    fn write(&self, row: &mut Vec<u8>);
-    /// Decodes a value. It must not panic, whatever the bytes are.
-    fn read(row: &'a [u8]) -> Result<Self, RowError>;
-}
 
 /// Declares the key and value types of each column family.
 macro_rules! rows {
@@ -102,70 +55,8 @@ rows! {
     Roots in ROOTS: Height => RootRow;
 }
 
-/// Owned value with a canonical encoding.
-pub(crate) struct CanonicalValue<T>(pub(crate) T);
-
-impl<T: Canonical> RowValue<'_> for CanonicalValue<T> {
-    fn write(&self, row: &mut Vec<u8>) {
-        row.extend_from_slice(&self.0.encode());
-    }
-
-    fn read(row: &[u8]) -> Result<Self, RowError> {
-        Ok(Self(T::decode(row)?))
-    }
-}
-
-fn read_height(row: &[u8]) -> Result<Height, RowError> {
-    let bytes = row.try_into().map_err(|_| RowError::Length)?;
-    Ok(Height::new(u64::from_be_bytes(bytes)))
-}
-
-fn write_height(height: Height, row: &mut Vec<u8>) {
-    row.extend_from_slice(&height.get().to_be_bytes());
-}
-
-impl RowKey<'_> for Height {
-    fn write(&self, row: &mut Vec<u8>) {
-        write_height(*self, row);
-    }
-
-    fn read(row: &[u8]) -> Result<Self, RowError> {
-        read_height(row)
-    }
-}
-
-impl RowValue<'_> for Height {
-    fn write(&self, row: &mut Vec<u8>) {
-        write_height(*self, row);
-    }
-
-    fn read(row: &[u8]) -> Result<Self, RowError> {
-        read_height(row)
-    }
-}
-
 fn read_hash(row: &[u8]) -> Result<Hash, RowError> {
     Ok(Hash::new(row.try_into().map_err(|_| RowError::Length)?))
-}
-
-impl RowKey<'_> for BlockId {
-    fn write(&self, row: &mut Vec<u8>) {
-        row.extend_from_slice(self.get().as_bytes());
-    }
-
-    fn read(row: &[u8]) -> Result<Self, RowError> {
-        read_hash(row).map(Self::new)
-    }
-}
-
-impl RowKey<'_> for TransactionId {
-    fn write(&self, row: &mut Vec<u8>) {
-        row.extend_from_slice(self.get().as_bytes());
-    }
-
-    fn read(row: &[u8]) -> Result<Self, RowError> {
-        read_hash(row).map(Self::new)
-    }
 }
 
 /// Location of a transaction.
@@ -179,14 +70,14 @@ pub struct TransactionLocation {
 
 impl RowValue<'_> for TransactionLocation {
     fn write(&self, row: &mut Vec<u8>) {
-        write_height(self.height, row);
+        RowKey::write(&self.height, row);
         row.extend_from_slice(&self.position.to_be_bytes());
     }
 
     fn read(row: &[u8]) -> Result<Self, RowError> {
         let (height, position) = row.split_last_chunk().ok_or(RowError::Length)?;
         Ok(Self {
-            height: read_height(height)?,
+            height: RowKey::read(height)?,
             position: u32::from_be_bytes(*position),
         })
     }
@@ -202,12 +93,12 @@ pub(crate) struct EventKey {
 impl RowKey<'_> for EventKey {
     fn write(&self, row: &mut Vec<u8>) {
         row.extend_from_slice(self.term.as_bytes());
-        write_height(self.height, row);
+        RowKey::write(&self.height, row);
     }
 
     fn read(row: &[u8]) -> Result<Self, RowError> {
         let (term, height) = row.split_first_chunk().ok_or(RowError::Length)?;
-        let (term, height) = (SearchTerm::from_bytes(*term), read_height(height)?);
+        let (term, height) = (SearchTerm::from_bytes(*term), RowKey::read(height)?);
         Ok(Self { term, height })
     }
 }
@@ -249,14 +140,14 @@ pub(crate) struct VersionKey<'a> {
 impl<'a> RowKey<'a> for VersionKey<'a> {
     fn write(&self, row: &mut Vec<u8>) {
         write_framed(self.row, row);
-        write_height(self.height, row);
+        RowKey::write(&self.height, row);
     }
 
     fn read(row: &'a [u8]) -> Result<Self, RowError> {
         let (key, rest) = read_framed(row)?;
         Ok(Self {
             row: key,
-            height: read_height(rest)?,
+            height: RowKey::read(rest)?,
         })
     }
 }

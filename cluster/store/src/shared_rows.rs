@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use pyralog_kv::{Cursor, ReadError, Reader, ScanKind, corrupt_row};
 use pyralog_primitives::Height;
 use pyralog_primitives::action::KEY_BYTES_MAX;
 use pyralog_primitives::state::{RowRange, VisitRow};
 
-use crate::engine::{Cursor, Reader, ScanKind, corrupt_row};
-use crate::error::{HistoryError, ReadError};
+use crate::error::HistoryError;
 use crate::rows::{State, Versions};
 use crate::state_row::{StateRow, database_prefix};
 use crate::store::Store;
@@ -20,7 +20,7 @@ use crate::view::View;
 impl Store {
     /// Passes current rows of a shared database to `visit`, until it breaks.
     pub fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), ReadError> {
-        scan_current(&self.database.engine.reader(), range, visit)
+        scan_current(&self.database.reader(), range, visit)
     }
 }
 

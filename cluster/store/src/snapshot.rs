@@ -17,6 +17,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_kv::{Import, OpenError, Options, ReadError};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::state_proof::{STATE_KEY_BYTES_MAX, STATE_VALUE_BYTES_MAX};
@@ -24,12 +25,7 @@ use pyralog_primitives::{GenesisHash, Hash, StateRoot};
 use pyralog_tree::StateTree;
 
 use crate::commit::put_root;
-use crate::database::{DatabaseMetadata, Meta, MetaKey, MetaValue};
-use crate::engine::{Durability, Engine};
-use crate::error::{OpenError, ReadError};
-use crate::files::{DirContents, Layout, lock_store, make_dir};
 use crate::metadata::{Head, Metadata};
-use crate::options::{Options, SharedOptions};
 use crate::rows::{State, ValueBytes};
 use crate::state_row::{StateRow, write_state_row};
 use crate::view::{View, tree_entry};
@@ -147,61 +143,33 @@ pub fn import(
     options: &Options,
     from: &mut impl Read,
 ) -> Result<Head, ImportError> {
-    let layout = Layout::new(dir, Metadata::KIND);
     let not_empty = |found: String| ImportError::NotEmpty {
         dir: dir.to_owned(),
         found,
     };
-    let check_empty = || match layout.inspect() {
-        Ok(DirContents::NoStore) => Ok(()),
-        Ok(DirContents::Store) => Err(not_empty("a store".to_owned())),
-        Err(OpenError::NotAStore { found, .. }) => Err(not_empty(found)),
-        Err(error) => Err(ImportError::Disk(error)),
+    let has_store = || not_empty("a store".to_owned());
+    let open_error = |error| match error {
+        OpenError::NotAStore { found, .. } => not_empty(found),
+        error => ImportError::Disk(error),
     };
-    check_empty()?;
+    if !Import::<Metadata>::is_vacant(dir).map_err(open_error)? {
+        return Err(has_store());
+    }
     let mut from = Hashing::new(from);
     let head = read_header(&mut from, genesis)?;
-    make_dir(dir)?;
-    let _lock = lock_store(&layout)?;
-    check_empty()?;
-    layout.start_creation()?;
-    let result = import_entries(&layout, options, (genesis, head), &mut from);
-    if result.is_err() {
-        // If this fails too, the next import deletes the rest.
-        let _ = layout.abort_creation();
-    }
-    result?;
-    layout.finish_creation(genesis.get(), 1)?;
-    Ok(head)
-}
-
-/// Writes the entries of a snapshot to a new database, durably.
-fn import_entries<R: Read>(
-    layout: &Layout,
-    options: &Options,
-    (genesis, head): (GenesisHash, Head),
-    from: &mut Hashing<&mut R>,
-) -> Result<(), ImportError> {
-    let failed = |error: rocksdb::Error| {
-        ImportError::Disk(OpenError::Io {
-            doing: "writing",
-            path: layout.new_rocksdb_dir(),
-            source: io::Error::other(error.to_string()),
-        })
-    };
-    let shared = SharedOptions::of(options);
-    let engine = Engine::create(&layout.new_rocksdb_dir(), Metadata::KIND.families, &shared);
-    let engine = engine.map_err(failed)?;
+    let import = Import::start(dir, options)
+        .map_err(open_error)?
+        .ok_or_else(has_store)?;
     let mut entries = EntryReader::default();
-    let mut batch = engine.batch();
-    while let Some((key, value)) = entries.next(from)? {
+    let mut batch = import.batch();
+    while let Some((key, value)) = entries.next(&mut from)? {
         batch.put::<State>(&StateRow(&entries.row), &ValueBytes(&value));
         if key.is_in_tree() {
             entries.hashes.push(tree_entry(&key, &value));
         }
         if batch.bytes() > BATCH_BYTES {
-            engine.write(batch, Durability::OnFlush).map_err(failed)?;
-            batch = engine.batch();
+            import.write(batch)?;
+            batch = import.batch();
         }
     }
     let found = StateTree::new(entries.hashes).root();
@@ -218,9 +186,9 @@ fn import_entries<R: Read>(
         pruned_below: head.height,
         ..Metadata::new(genesis)
     };
-    batch.put::<Meta<Metadata>>(&MetaKey, &MetaValue(metadata));
-    engine.write(batch, Durability::OnFlush).map_err(failed)?;
-    engine.flush().map_err(failed)
+    import.write(batch)?;
+    import.finish(metadata)?;
+    Ok(head)
 }
 
 fn read_header(from: &mut impl Read, expected: GenesisHash) -> Result<Head, ImportError> {

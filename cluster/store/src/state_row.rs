@@ -8,13 +8,12 @@
 //! Invariant: each key has one row, and rows sort like their keys, except for offences and
 //! for keys that contain a number other than the index of a journal entry.
 
+use pyralog_kv::RowError;
 use pyralog_primitives::action::Key;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Hash, LeafIndex};
-
-use crate::rows::RowError;
 
 // The first byte is the variant index, as in the canonical encoding.
 const ACCOUNT: u8 = 1;

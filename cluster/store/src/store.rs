@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use pyralog_kv::{
+    CheckpointError, Database, DiskSpace, Durability, OpenError, Options, StoreStopped,
+};
 use pyralog_primitives::{GenesisHash, Height};
 
-use crate::database::{Database, DiskSpace};
-use crate::engine::Durability;
-use crate::error::{InitializeError, OpenError, StoreStopped};
+use crate::error::InitializeError;
 use crate::metadata::{Head, Metadata};
-use crate::options::Options;
 use crate::state_cache::StateCache;
 
 /// Blocks, receipts, indexes, state and state history of one chain on disk.
@@ -48,7 +48,7 @@ impl Store {
 
     /// Returns the directory of the store.
     pub fn dir(&self) -> &Path {
-        &self.database.layout.dir
+        self.database.dir().expect("a store is never in memory")
     }
 
     /// Returns the cause if the store has stopped writing.
@@ -84,6 +84,11 @@ impl Store {
             })?;
         self.state_cache.clear();
         Ok(())
+    }
+
+    /// Creates an independent copy of the store; see [`Database::checkpoint`].
+    pub fn checkpoint(&self, dir: &Path) -> Result<(), CheckpointError> {
+        self.database.checkpoint(dir)
     }
 
     /// Flushes all memtables, so that the next start has no log to replay. A store that is

@@ -1,52 +1,22 @@
 //! Verification of the whole store by reading all rows.
-//!
-//! The Bloom filters of tables are not verified. The engine checks their checksums when it
-//! uses them, and ignores a corrupt filter.
 
-use std::path::PathBuf;
+use pyralog_kv::{Meta, ReadError, Reader, RowCounts, VerifyError, count};
 
 use crate::Store;
-use crate::database::{Database, DatabaseMetadata, Meta, engine_error};
-use crate::engine::{Engine, Reader, ScanKind};
-use crate::error::{OpenError, ReadError, TreeError};
-use crate::family::Family;
-use crate::files::Layout;
-use crate::log_file::check_log;
+use crate::error::TreeError;
 use crate::metadata::Metadata;
-use crate::options::SharedOptions;
 use crate::receipt_row::decode_receipts;
-use crate::recovery::engine_logs;
 use crate::rows::{
-    BlockIds, Blocks, Certificates, Changes, Events, Receipts, Roots, RowError, Rows, State,
-    Transactions, Versions,
+    BlockIds, Blocks, Certificates, Changes, Events, Receipts, Roots, State, Transactions, Versions,
 };
 use crate::view::decode_value;
 
-/// Size of the block cache during verification. Small, because no block is read twice.
-const CACHE_BYTES: usize = 8 * 1024 * 1024;
-
-/// Number of rows in each family.
-pub type RowCounts = Vec<(Family, u64)>;
-
 /// Error of verifying a store. The operator must act.
 #[derive(Debug, thiserror::Error)]
-pub enum VerifyError {
-    /// A log of the storage engine is corrupt.
-    #[error("{} is corrupt at byte {at}: {cause}; restore the store", path.display())]
-    Log {
-        /// The corrupt file.
-        path: PathBuf,
-        /// Byte offset.
-        at: u64,
-        /// Cause.
-        cause: &'static str,
-    },
-    /// The files cannot be opened.
+pub enum StoreVerifyError {
+    /// A file or a row is corrupt.
     #[error(transparent)]
-    Open(#[from] OpenError),
-    /// A row cannot be read, or is corrupt.
-    #[error(transparent)]
-    Read(#[from] ReadError),
+    Files(#[from] VerifyError),
     /// The state does not match the committed root.
     #[error(transparent)]
     Tree(#[from] TreeError),
@@ -55,67 +25,12 @@ pub enum VerifyError {
 impl Store {
     /// Verifies the checksums of all files, decodes all rows, and checks the state against
     /// the committed root. Commits are blocked only briefly at the start.
-    pub fn verify(&self) -> Result<RowCounts, VerifyError> {
+    pub fn verify(&self) -> Result<RowCounts, StoreVerifyError> {
         let counts = self.database.verify_files(count_rows)?;
         if self.head().is_some() {
             self.load_tree()?;
         }
         Ok(counts)
-    }
-}
-
-impl<M: DatabaseMetadata> Database<M> {
-    /// Verifies the logs, then passes a reader to `read_rows` that reads all rows from the
-    /// files, with their checksums. Writes are blocked only briefly at the start.
-    pub fn verify_files<T>(
-        &self,
-        read_rows: impl FnOnce(&Reader<'_>) -> Result<T, ReadError>,
-    ) -> Result<T, VerifyError> {
-        let deletions_disabled = DeletionGuard::of(self)?;
-        let engine = {
-            // A stopped store can still be read, so ignore that error.
-            let _writer = self.writer();
-            verify_logs(&self.layout)?;
-            let shared = SharedOptions::with_cache_bytes(&self.options, CACHE_BYTES);
-            Engine::open_read_only(&self.layout.rocksdb_dir(), M::KIND.families, &shared)
-                .map_err(|error| engine_error(&self.layout, &error))?
-        };
-        let read = read_rows(&engine.reader())?;
-        drop((engine, deletions_disabled));
-        Ok(read)
-    }
-}
-
-fn verify_logs(layout: &Layout) -> Result<(), VerifyError> {
-    for path in engine_logs(&layout.rocksdb_dir())? {
-        let check = check_log(&path).map_err(|source| OpenError::Io {
-            doing: "reading",
-            path: path.clone(),
-            source,
-        })?;
-        if let Some(disorder) = check.corruption {
-            let (at, cause) = (disorder.at, disorder.cause);
-            return Err(VerifyError::Log { path, at, cause });
-        }
-    }
-    Ok(())
-}
-
-/// Guard that prevents the engine from deleting files.
-struct DeletionGuard<'database, M: DatabaseMetadata>(&'database Database<M>);
-
-impl<'database, M: DatabaseMetadata> DeletionGuard<'database, M> {
-    fn of(database: &'database Database<M>) -> Result<Self, OpenError> {
-        let disabled = database.engine.db().disable_file_deletions();
-        disabled.map_err(|error| engine_error(&database.layout, &error))?;
-        Ok(Self(database))
-    }
-}
-
-impl<M: DatabaseMetadata> Drop for DeletionGuard<'_, M> {
-    fn drop(&mut self) {
-        // If this fails, the engine deletes obsolete files at the next start.
-        let _ = self.0.engine.db().enable_file_deletions();
     }
 }
 
@@ -138,18 +53,4 @@ fn count_rows(reader: &Reader<'_>) -> Result<RowCounts, ReadError> {
         count::<Roots>(reader, |_, _| Ok(()))?,
         count::<Meta<Metadata>>(reader, |_, _| Ok(()))?,
     ])
-}
-
-/// Decodes and counts all rows of a family.
-pub fn count<R: Rows>(
-    reader: &Reader<'_>,
-    check: impl Fn(R::Key<'_>, R::Value<'_>) -> Result<(), RowError>,
-) -> Result<(Family, u64), ReadError> {
-    let mut cursor = reader.scan::<R>(&[], ScanKind::Bulk);
-    let mut rows = 0;
-    while cursor.row::<R, ()>(&check)?.is_some() {
-        rows += 1;
-        cursor.next();
-    }
-    Ok((R::FAMILY, rows))
 }

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use pyralog_kv::{
+    CanonicalValue, ReadError, Reader, RowError, RowKey, Rows, ScanKind, Snapshot, corrupt_row,
+};
 use pyralog_primitives::action::{Key, Name, Writers};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::Canonical;
@@ -14,13 +17,11 @@ use pyralog_primitives::{Domain, GenesisHash, Hash, Height, TransactionId};
 use pyralog_tree::StateTree;
 
 use crate::Store;
-use crate::engine::{Reader, ScanKind, Snapshot, corrupt_row};
-use crate::error::{HistoryError, ReadError, TreeError, ViewError};
+use crate::error::{HistoryError, TreeError, ViewError};
 use crate::metadata::{Head, Metadata};
 use crate::receipt_row::decode_receipts;
 use crate::rows::{
-    Blocks, CanonicalValue, Receipts, RowError, RowKey, Rows, State, TransactionLocation,
-    Transactions, ValueBytes, VersionKey, Versions,
+    Blocks, Receipts, State, TransactionLocation, Transactions, ValueBytes, VersionKey, Versions,
 };
 use crate::state_cache::Lookup;
 use crate::state_row::{StateKind, StateRow, entries_prefix, write_state_row};

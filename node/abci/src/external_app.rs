@@ -18,6 +18,7 @@ use pyralog_chain::abci::{AppResults, app_transaction};
 use pyralog_chain::mempool::EvictionReason;
 use pyralog_chain::{Application, Ledger, StateError};
 use pyralog_genesis::{AbciApplication, Genesis};
+use pyralog_kv::ReadError;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
@@ -28,7 +29,7 @@ use pyralog_primitives::{
     Address, FailureCode, Hash, Height, TimestampMs, TransactionId, VotingPower,
 };
 use pyralog_replica::DurableState;
-use pyralog_store::{HistoryError, ReadError, Store};
+use pyralog_store::{HistoryError, Store};
 use sha2::{Digest, Sha256};
 use tendermint_proto::google::protobuf::Duration;
 use tendermint_proto::v0_38::types::{

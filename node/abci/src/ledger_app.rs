@@ -9,6 +9,7 @@ use pyralog_chain::{
     StateError, Tip, TransactionSource,
 };
 use pyralog_genesis::Genesis;
+use pyralog_kv::ReadError;
 use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::merkle::MerkleRoot;
@@ -20,7 +21,6 @@ use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{BlockId, ByteCount, Hash, Height, Round, StateRoot};
 use pyralog_replica::DurableState;
 use pyralog_replica::snapshot::TrustedBlock;
-use pyralog_store::ReadError;
 use tendermint_proto::google::protobuf::Timestamp;
 use tendermint_proto::v0_38::types::BlockIdFlag;
 

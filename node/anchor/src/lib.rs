@@ -25,12 +25,12 @@ use jsonrpsee::core::ClientError;
 use jsonrpsee::http_client::{HttpClient, HttpClientBuilder};
 use pyralog_api::{PuzzleSolvingClient, RpcError};
 use pyralog_genesis::Genesis;
+use pyralog_kv::ReadError;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{Address, Amount, GenesisHash, LeafCount, SecretKey};
 use pyralog_pyramid::{CommitError, SnapshotError};
 use pyralog_records::{Anchor, AnchorError};
 use pyralog_session::AnchorService;
-use pyralog_store::ReadError;
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, info, warn};
 

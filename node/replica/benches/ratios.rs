@@ -12,6 +12,7 @@ use ed25519_zebra::{VerificationKeyBytes, batch};
 use pyralog_chain::{Application, BlockDraft, genesis_state};
 use pyralog_genesis::{Consensus, Genesis, GenesisParts, GenesisValidator, Parameters, SoloTiming};
 use pyralog_kit::measure::{Clock, Comparison, compare_by};
+use pyralog_kv::Options;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
@@ -25,7 +26,7 @@ use pyralog_primitives::{
     Round, SecretKey, SignBytes, Signature, TimestampMs,
 };
 use pyralog_replica::Replica;
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 use pyralog_tree::StateTree;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

@@ -6,6 +6,7 @@ use pyralog_chain::{
     ProvableState, ProveError, StateReader, prove_event, prove_receipt, prove_transaction,
     prove_validators,
 };
+use pyralog_kv::ReadError;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
@@ -13,7 +14,7 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Height, LeafIndex, TransactionId};
-use pyralog_store::{HistoryError, ReadError, Store};
+use pyralog_store::{HistoryError, Store};
 
 /// Error: no proof was created.
 #[derive(Debug, thiserror::Error)]

@@ -8,11 +8,12 @@ use pyralog_chain::{
     memory_min,
 };
 use pyralog_genesis::Genesis;
+use pyralog_kv::{Options, ReadError};
 use pyralog_primitives::block::receipts_root;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue};
 use pyralog_primitives::{ByteCount, Height};
-use pyralog_store::{CommitError, Head, InitializeError, Options, ReadError, Store, TreeError};
+use pyralog_store::{CommitError, Head, InitializeError, Store, TreeError};
 use pyralog_tree::StateTree;
 
 use crate::Prover;
@@ -57,7 +58,7 @@ pub enum OpenError {
     },
     /// The store cannot be opened.
     #[error(transparent)]
-    Store(#[from] pyralog_store::OpenError),
+    Store(#[from] pyralog_kv::OpenError),
     /// The genesis state cannot be written.
     #[error(transparent)]
     Initialize(#[from] InitializeError),

@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_chain::BLOCK_WRITE_BYTES_MAX;
 use pyralog_genesis::Genesis;
+use pyralog_kv::Options;
 use pyralog_primitives::block::{
     BLOCK_BYTES_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, receipts_root,
 };
@@ -29,7 +30,7 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height, StateRoot};
-use pyralog_store::{CommitError, ImportError, Options, Store, View};
+use pyralog_store::{CommitError, ImportError, Store, View};
 
 use crate::Replica;
 

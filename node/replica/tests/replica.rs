@@ -9,6 +9,7 @@ use pyralog_genesis::{
     Account, Consensus, ConsensusKind, Genesis, GenesisParts, GenesisValidator, Parameters,
     SoloTiming,
 };
+use pyralog_kv::Options;
 use pyralog_primitives::action::{Action, Key, Name, Value, Writers};
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::certificate::Certificate;
@@ -23,7 +24,6 @@ use pyralog_primitives::{
     SignBytes, TimestampMs, TransactionId,
 };
 use pyralog_replica::{ProofError, Replica};
-use pyralog_store::Options;
 
 const CHAIN: &str = "dev-replica";
 

@@ -17,11 +17,12 @@ use pyralog_driver::block_sync::{
     RequestId,
 };
 use pyralog_forks::HEADER_COUNT_MAX;
+use pyralog_kv::ReadError;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{BlockCount, ByteCount, Height};
-use pyralog_store::{ReadError, Store};
+use pyralog_store::Store;
 use tokio::sync::mpsc;
 
 /// Maximum number of responses that are read concurrently, one per peer. Too high: each

@@ -4,8 +4,9 @@ use pyralog_abci::{AppError, LedgerAppError};
 use pyralog_chain::CheckError;
 use pyralog_driver::{BuildError, FinalizeError, SignError};
 use pyralog_genesis::RULES_VERSION_MAX;
+use pyralog_kv::{ReadError, StoreStopped};
 use pyralog_primitives::governance::{Release, Upgrade};
-use pyralog_store::{CommitError, PruneError, ReadError, StoreStopped};
+use pyralog_store::{CommitError, PruneError};
 
 use crate::exit::Exit;
 

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use pyralog_consensus::{Position, Statement};
 use pyralog_driver::{LocalSigner, SignError, Signer};
+use pyralog_kv::ReadError;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::attestation::{Link, QuorumLink};
 use pyralog_primitives::block::Header;
@@ -23,7 +24,7 @@ use pyralog_primitives::{
 };
 use pyralog_safety::guard::{LinkEpochs, SigningRoot};
 use pyralog_signer::{Client, ClientError, Endpoint};
-use pyralog_store::{ReadError, Store};
+use pyralog_store::Store;
 use pyralog_swarm::ValidatorProof;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
+use pyralog_kv::DiskSpace;
 use pyralog_primitives::BlockCount;
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_replica::snapshot::SnapshotDir;
-use pyralog_store::{DiskSpace, Store};
+use pyralog_store::Store;
 
 use super::halt::Halt;
 

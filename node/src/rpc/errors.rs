@@ -5,9 +5,10 @@ use std::fmt::Display;
 use pyralog_api::{RpcError, RpcErrorKind};
 use pyralog_chain::mempool::Rejection;
 use pyralog_chain::{InvalidTransaction, ProveError, SimulateError};
+use pyralog_kv::ReadError;
 use pyralog_primitives::Height;
 use pyralog_replica::ProofError;
-use pyralog_store::{HistoryError, ReadError};
+use pyralog_store::HistoryError;
 use serde_json::json;
 
 /// Logs an internal error, and returns an RPC error without its details.

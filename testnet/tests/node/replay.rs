@@ -10,13 +10,14 @@ use std::sync::Arc;
 use pyralog_api::NodeStatus;
 use pyralog_chain::{Application, Ledger, StateReader, Tip, genesis_state};
 use pyralog_genesis::Genesis;
+use pyralog_kv::Options;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Amount, ByteCount, Height};
 use pyralog_replica::Replica;
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 use pyralog_testnet::Sandbox;
 use pyralog_tree::StateTree;
 

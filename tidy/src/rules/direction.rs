@@ -27,7 +27,7 @@ const PURE_EXCEPTIONS: &[&str] = &["rand-core", "rand-chacha"];
 const EXCLUSIVE_CRATES: &[(&str, &str)] = &[
     ("anyhow", "cli"),
     ("datafusion", "cluster/query"),
-    ("rocksdb", "cluster/store"),
+    ("rocksdb", "cluster/kv"),
 ];
 
 /// Finds crates without a policy, and forbidden dependencies.

@@ -90,8 +90,8 @@ fn only_tests_of_pure_crates_may_use_impure_crates() {
 #[test]
 fn restricted_crate_is_allowed_in_one_crate() {
     for (name, home, other) in [
-        ("rocksdb", "cluster/store", "node"),
-        ("datafusion", "cluster/query", "cluster/store"),
+        ("rocksdb", "cluster/kv", "node"),
+        ("datafusion", "cluster/query", "cluster/kv"),
         ("anyhow", "cli", "node"),
     ] {
         let text = manifest("pyralog-it", &format!("[dependencies]\n{name} = \"1\"\n"));

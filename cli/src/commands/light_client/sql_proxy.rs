@@ -15,6 +15,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use pyralog_console::Console;
+use pyralog_kv::Options;
 use pyralog_primitives::action::Name as JournalName;
 use pyralog_primitives::codec::Canonical;
 use pyralog_records::{Operation, ProvedValue, ProvedVersion, RowProof, push_value};
@@ -28,7 +29,6 @@ use pyralog_sql::{
     ColumnOrder, ColumnType, Datum, cell_text, decode_cell, encode_cell, key_column_text,
     scalar_type, split_key_column,
 };
-use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::runtime;
 

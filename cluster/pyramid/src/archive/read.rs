@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 use pyralog_archive::{ArchiveError, ArchivedVersion};
+use pyralog_kv::{ReadError, Reader, RowError, corrupt_row};
 use pyralog_primitives::LeafIndex;
-use pyralog_store::{ReadError, Reader, RowError, corrupt_row};
 use tokio::task::block_in_place;
 
 use super::ArchiveState;

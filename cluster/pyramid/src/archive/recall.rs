@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use pyralog_kv::{Durability, ReadError, ScanKind, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_sql::command::{Command, ErasedContent};
-use pyralog_store::{Durability, ReadError, ScanKind, StoreStopped};
 use tokio::task::block_in_place;
 
 use super::ArchiveGuard;

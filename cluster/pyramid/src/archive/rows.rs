@@ -2,8 +2,8 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_archive::{ArchiveFile, ArchivedVersion};
+use pyralog_kv::{Family, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind};
 use pyralog_primitives::LeafIndex;
-use pyralog_store::{Family, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind};
 
 use crate::header::PartitionId;
 use crate::rows::{ARCHIVED, HEAD_BYTES, RowHead, StoredRow};

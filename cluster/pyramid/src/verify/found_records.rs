@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pyralog_kv::RowError;
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::{Operation, RecordSalts, Schema};
 use pyralog_sql::command::TableId;
-use pyralog_store::RowError;
 
 use super::report::ErasedRows;
 use crate::erasure::{ColumnErasure, Erasure, field_columns};

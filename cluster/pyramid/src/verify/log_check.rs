@@ -3,10 +3,10 @@
 use std::iter::Peekable;
 use std::slice;
 
+use pyralog_kv::ScanKind;
 use pyralog_primitives::merkle::Peaks;
 use pyralog_primitives::{Hash, LeafCount};
 use pyralog_records::{Anchor, LatestRecords};
-use pyralog_store::ScanKind;
 
 use super::record_sum::RecordSum;
 use super::report::{AuditProblem, VerifyError};

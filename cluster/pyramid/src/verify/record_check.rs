@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use pyralog_kv::{RowError, RowValue as _, Rows, ScanKind};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{LeafHasher, Operation};
-use pyralog_store::{RowError, RowValue as _, Rows, ScanKind};
 
 use super::found_records::{ColumnCheck, FoundRecords};
 use super::log_check::CheckedLog;

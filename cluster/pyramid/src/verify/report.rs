@@ -1,8 +1,8 @@
 //! Problems that an audit finds, and its report.
 
+use pyralog_kv::{ReadError, RowError};
 use pyralog_primitives::{Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::Anchor;
-use pyralog_store::{ReadError, RowError};
 
 use crate::header::PartitionId;
 
@@ -11,7 +11,7 @@ use crate::header::PartitionId;
 pub enum VerifyError {
     /// A file or row cannot be read, or is corrupt.
     #[error(transparent)]
-    Store(#[from] pyralog_store::VerifyError),
+    Store(#[from] pyralog_kv::VerifyError),
     /// The data of a partition contradict each other.
     #[error("{problem} (partition {partition}); restore the database")]
     Problem {

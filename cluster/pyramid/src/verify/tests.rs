@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_kv::{Durability, Options};
 use pyralog_primitives::codec::{Bytes, List, Version};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Column, Schema, SecretSeed, TransactionNumber, push_value};
@@ -9,7 +10,6 @@ use pyralog_sql::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, SessionId, TableId, Write,
 };
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder};
-use pyralog_store::{Durability, Options};
 
 use super::AuditProblem;
 use crate::erasure::{ColumnErasure, ErasedColumns, Erasure, erase_columns};

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use futures::executor::block_on;
+use pyralog_kv::Options;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::finality::TrustRoot;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
@@ -17,7 +18,6 @@ use pyralog_records::{
 };
 use pyralog_sql::cell_text;
 use pyralog_sql::command::ErasedContent;
-use pyralog_store::Options;
 
 use crate::chain::Chain;
 use crate::table::{Model, commit};

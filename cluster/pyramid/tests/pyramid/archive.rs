@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::executor::block_on;
+use pyralog_kv::{Options, ReadError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{ArchivingError, Change, PartitionId, ProofScope, Pyramid};
 use pyralog_sql::command::{Command, ErasedContent};
 use pyralog_sql::query::{Direction, History as _, KeyRange, RowVersion};
-use pyralog_store::{Options, ReadError};
 use tempfile::TempDir;
 
 use crate::chain::Chain;

@@ -3,9 +3,9 @@
 
 use pyralog_crashes::{Mark, Recording, Scratch, Seed};
 use pyralog_kit::scaled;
+use pyralog_kv::Options;
 use pyralog_primitives::LeafCount;
 use pyralog_pyramid::{PartitionId, Pyramid};
-use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 

@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use pyralog_kv::{
+    Database, DatabaseKind, DatabaseMetadata, Family, OpenError as StoreError, Options,
+};
+use pyralog_primitives::Hash;
 use pyralog_pyramid::{OpenError, Pyramid};
-use pyralog_store::{OpenError as StoreError, Options};
 
 use crate::table::{Model, commit};
 
@@ -44,6 +47,44 @@ fn sample(dir: &Path) {
     }
 }
 
+/// Metadata of a database of another kind, such as the store of a chain.
+#[derive(Clone, Copy, borsh::BorshSerialize, borsh::BorshDeserialize)]
+struct OtherMetadata(u64);
+
+impl pyralog_primitives::codec::Canonical for OtherMetadata {
+    const ENCODED_BYTES_MAX: usize = 8;
+}
+
+impl DatabaseMetadata for OtherMetadata {
+    const KIND: DatabaseKind = DatabaseKind {
+        magic: "pyralog store",
+        format: 1,
+        older_format_remedy: "",
+        id_name: "genesis",
+        families: &[Family::META],
+    };
+
+    fn id(&self) -> Hash {
+        Hash::ZERO
+    }
+
+    fn write_count(&self) -> u64 {
+        self.0
+    }
+
+    fn with_write_count(self, count: u64) -> Self {
+        Self(count)
+    }
+}
+
+#[test]
+fn store_of_a_chain_is_no_database() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(Database::open(dir.path(), OtherMetadata(0), true, Options::default()).unwrap());
+    let error = open_error(dir.path());
+    assert!(matches!(error, StoreError::WrongKind { .. }), "{error}");
+}
+
 #[test]
 fn directory_without_a_database_is_not_changed() {
     let dir = tempfile::tempdir().unwrap();
@@ -52,15 +93,6 @@ fn directory_without_a_database_is_not_changed() {
     std::fs::write(dir.path().join("photo.jpg"), b"x").unwrap();
     let error = open_error(dir.path());
     assert!(matches!(error, StoreError::NotAStore { .. }), "{error}");
-}
-
-#[test]
-fn store_of_a_chain_is_no_database() {
-    let dir = tempfile::tempdir().unwrap();
-    let genesis = pyralog_primitives::GenesisHash::ZERO;
-    drop(pyralog_store::Store::open(dir.path(), genesis, Options::default()).unwrap());
-    let error = open_error(dir.path());
-    assert!(matches!(error, StoreError::WrongKind { .. }), "{error}");
 }
 
 #[test]

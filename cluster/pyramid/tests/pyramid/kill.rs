@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use pyralog_crashes::process::{role, send_message, start};
 use pyralog_kit::scaled;
+use pyralog_kv::Options;
 use pyralog_pyramid::{PartitionId, Pyramid};
-use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 

@@ -3,11 +3,11 @@
 use futures::executor::block_on;
 use futures::future::join_all;
 use pyralog_kit::scaled;
+use pyralog_kv::Options;
 use pyralog_primitives::LeafCount;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_pyramid::{CommitError, Pyramid};
 use pyralog_sql::command::ErasedContent;
-use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 

@@ -1,10 +1,10 @@
 //! Many partitions, repeated and rejected commands, and copies.
 
+use pyralog_kv::Options;
 use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{CommitError, PartitionId, Pyramid, Rejection, SnapshotError};
 use pyralog_sql::command::{Command, CommandNumber, InvalidCommand, Write};
-use pyralog_store::Options;
 
 use crate::table::{Model, commit};
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_kv::ScanKind;
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{
@@ -20,7 +21,6 @@ use pyralog_sql::command::{
 };
 use pyralog_sql::query::{Direction, History, KeyRange, StoredRow as SqlRow};
 use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, Text, prefix_end};
-use pyralog_store::ScanKind;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 

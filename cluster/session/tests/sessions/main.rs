@@ -24,10 +24,10 @@ mod statements;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use pyralog_kv::Options;
 use pyralog_pgwire::{Authentication, Settings, serve};
 use pyralog_session::{Database, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_store::Options;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;

@@ -1,9 +1,9 @@
 //! Statements of one session.
 
 use futures::{SinkExt, TryStreamExt};
+use pyralog_kv::Options;
 use pyralog_pyramid::Pyramid;
 use pyralog_session::ROWS;
-use pyralog_store::Options;
 
 use crate::{Server, failure, rows};
 

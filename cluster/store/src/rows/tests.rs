@@ -91,7 +91,7 @@ fn invalid_rows_are_rejected() {
     assert_eq!(PreviousValue::read(b"\0x"), Err(RowError::Invalid));
     assert_eq!(PreviousValue::read(b"\x02"), Err(RowError::Invalid));
     assert_eq!(RootRow::read(&[0; 63]), Err(RowError::Length));
-    assert_eq!(read_height(&[0; 9]), Err(RowError::Length));
+    assert_eq!(<Height as RowKey>::read(&[0; 9]), Err(RowError::Length));
     assert_eq!(TransactionLocation::read(&[0; 3]), Err(RowError::Length));
     assert!(EventKey::read(&[0; 15]).is_err());
 }

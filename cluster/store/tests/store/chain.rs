@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use pyralog_kv::Options;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::Certificate;
@@ -18,7 +19,7 @@ use pyralog_primitives::{
     Height, LeafIndex, Nonce, ParametersHash, PublicKey, Signature, StateRoot, TimestampMs,
     TransactionId,
 };
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 use pyralog_tree::StateTree;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

@@ -6,10 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use pyralog_crashes::process::{role, send_message, start};
+use pyralog_kv::{Family, OpenError, Options, ReadError, RowError, VerifyError};
 use pyralog_primitives::{GenesisHash, Hash, Height};
-use pyralog_store::{
-    Family, OpenError, Options, ReadError, RowError, Store, TreeError, VerifyError, families,
-};
+use pyralog_store::{Store, StoreVerifyError, TreeError, families};
 
 use crate::chain::{Chain, SMALL, account, genesis, new_store, open};
 use crate::history::{Scope, compare};
@@ -166,7 +165,9 @@ fn is_detected(dir: &Path, path: &Path, place: usize, chain: &Chain) -> bool {
             assert!(
                 matches!(
                     error,
-                    VerifyError::Open(_) | VerifyError::Read(ReadError::Unreadable { .. })
+                    StoreVerifyError::Files(
+                        VerifyError::Open(_) | VerifyError::Read(ReadError::Unreadable { .. })
+                    )
                 ),
                 "{context}: {error:?}"
             );
@@ -435,8 +436,11 @@ fn corrupt_row_is_detected_in_each_family() {
         let store = open(dir.path());
         let error = store.verify().unwrap_err();
         let named = match &error {
-            VerifyError::Read(ReadError::CorruptRow { family: found, .. }) => *found == family,
-            VerifyError::Tree(TreeError::RootMismatch { .. }) => family == families::STATE,
+            StoreVerifyError::Files(VerifyError::Read(ReadError::CorruptRow {
+                family: found,
+                ..
+            })) => *found == family,
+            StoreVerifyError::Tree(TreeError::RootMismatch { .. }) => family == families::STATE,
             _ => false,
         };
         assert!(named, "{family}: {error:?}");

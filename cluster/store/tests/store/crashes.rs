@@ -5,8 +5,9 @@ use std::path::Path;
 
 use pyralog_crashes::{Image, Journal, Mark, Recording, Scratch, Seed};
 use pyralog_kit::scaled;
+use pyralog_kv::Options;
 use pyralog_primitives::{BlockId, Height};
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 
 use crate::chain::{Chain, SMALL, genesis, open};
 use crate::history::{Scope, compare};

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use pyralog_crashes::process::{role, send_message, start_with_file_size_limit};
+use pyralog_kv::{DiskSpace, Options};
 use pyralog_primitives::{ByteCount, Height};
-use pyralog_store::{CommitError, DiskSpace, Options, PruneError, RollbackError, Store};
+use pyralog_store::{CommitError, PruneError, RollbackError, Store};
 
 use crate::chain::{Chain, ChainLimits, SMALL, genesis, new_store, open};
 use crate::history::{Scope, compare};

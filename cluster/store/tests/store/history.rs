@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use pyralog_kv::Family;
 use pyralog_primitives::Height;
 use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::receipt::{Outcome, Receipt};
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
-use pyralog_store::{Family, HistoryError, SearchTerm, Store, TransactionLocation, View, families};
+use pyralog_store::{HistoryError, SearchTerm, Store, TransactionLocation, View, families};
 
 use crate::chain::{Chain, State, account, root_of};
 

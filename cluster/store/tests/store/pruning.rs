@@ -122,7 +122,7 @@ fn pruning_keeps_the_oldest_block_of_the_store_and_of_older_views() {
 fn import_copy(store: &Store, dir: &Path) {
     let mut snapshot = Vec::new();
     store.view().unwrap().export(&mut snapshot).unwrap();
-    let options = pyralog_store::Options::default();
+    let options = pyralog_kv::Options::default();
     pyralog_store::import(dir, genesis(), &options, &mut snapshot.as_slice()).unwrap();
 }
 

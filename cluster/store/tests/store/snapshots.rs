@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use pyralog_kv::{CheckpointError, Options};
 use pyralog_primitives::{GenesisHash, Height, StateRoot};
-use pyralog_store::{CheckpointError, ImportError, Options, Store, import};
+use pyralog_store::{ImportError, Store, import};
 
 use crate::chain::{Chain, SMALL, State, genesis, new_store, open};
 use crate::history::{Scope, compare};

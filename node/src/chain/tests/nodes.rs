@@ -13,6 +13,7 @@ use pyralog_genesis::{
     Account, Consensus, ConsensusKind, Genesis, GenesisParts, GenesisValidator, Parameters,
     RoundTiming,
 };
+use pyralog_kv::Options;
 use pyralog_p2p::{Channel, MemoryNetwork, PeerId};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::codec::{List, Version};
@@ -22,7 +23,7 @@ use pyralog_primitives::{
 };
 use pyralog_replica::Replica;
 use pyralog_safety::guard::{Guard, guard_path};
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 

@@ -18,12 +18,13 @@ use pyralog_driver::AnyEngine;
 use pyralog_driver::{BlockTemplate, ConsensusLogs, Executor, LocalSigner, Salt, Settings};
 use pyralog_files::FileDisk;
 use pyralog_genesis::{ConsensusKind, Genesis};
+use pyralog_kv::Options;
 use pyralog_p2p::{Channel, Network, PeerId};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Vote, VoteKind};
 use pyralog_primitives::{BlockId, ByteCount, Height, Round, SignBytes, TimestampMs};
 use pyralog_replica::{DurableState, Replica};
-use pyralog_store::{Options, Store};
+use pyralog_store::Store;
 use pyralog_swarm::{
     Clock as SwarmClock, ConnectionLimits as SwarmLimits, PeerAddress, Swarm, SwarmSettings,
 };

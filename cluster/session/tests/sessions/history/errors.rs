@@ -1,9 +1,9 @@
 //! Points in time that cannot be read, and statements that cannot use them.
 
+use pyralog_kv::Options;
 use pyralog_primitives::LeafCount;
 use pyralog_pyramid::{PartitionId, Pyramid};
 use pyralog_session::ROWS;
-use pyralog_store::Options;
 
 use super::{error, start, version};
 use crate::{Server, failure, rows};

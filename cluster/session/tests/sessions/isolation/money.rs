@@ -15,9 +15,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use pyralog_crashes::process::{ChildProcess, role, send_message, start};
+use pyralog_kv::Options;
 use pyralog_pyramid::Pyramid;
 use pyralog_session::ROWS;
-use pyralog_store::Options;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use tokio::task::JoinHandle;

@@ -1,11 +1,8 @@
-//! A durable set of column families with atomic batches: the ground of every store.
+//! A durable set of column families with atomic batches.
 //!
 //! A [`Database`] knows nothing about its rows except one: the [metadata](DatabaseMetadata),
 //! which every batch updates. The metadata contains the number of writes, by which recovery
 //! detects lost ones.
-//!
-//! The chain ([`crate::Store`]) and the partitions of a cluster are databases with different
-//! families.
 
 use std::marker::PhantomData;
 use std::path::Path;
@@ -56,7 +53,7 @@ pub trait DatabaseMetadata: Canonical + Copy + Send + Sync + 'static {
 }
 
 /// The metadata row.
-pub(crate) struct Meta<M>(PhantomData<M>);
+pub struct Meta<M>(PhantomData<M>);
 
 impl<M: DatabaseMetadata> Rows for Meta<M> {
     const FAMILY: Family = Family::META;
@@ -65,7 +62,7 @@ impl<M: DatabaseMetadata> Rows for Meta<M> {
 }
 
 /// Metadata as the value of a row.
-pub(crate) struct MetaValue<M>(pub(crate) M);
+pub struct MetaValue<M>(pub(crate) M);
 
 impl<M: DatabaseMetadata> RowValue<'_> for MetaValue<M> {
     fn write(&self, row: &mut Vec<u8>) {
@@ -78,7 +75,7 @@ impl<M: DatabaseMetadata> RowValue<'_> for MetaValue<M> {
 }
 
 /// Key of the metadata row.
-pub(crate) struct MetaKey;
+pub struct MetaKey;
 
 const META_KEY: &[u8] = b"standing";
 
@@ -233,6 +230,11 @@ impl<M: DatabaseMetadata> Database<M> {
     pub fn dir(&self) -> Option<&Path> {
         let is_on_disk = !self.engine.is_in_memory();
         is_on_disk.then_some(self.layout.dir.as_path())
+    }
+
+    /// Returns the options with which the database was opened.
+    pub fn options(&self) -> &Options {
+        &self.options
     }
 
     /// Returns the cause if the database has stopped writing.

@@ -35,7 +35,8 @@ impl Family {
     }
 
     /// Selects small memtables: inserts are cheaper and flushes shorter, but reads search more files.
-    pub(crate) const fn with_small_memtables(self) -> Self {
+    #[must_use]
+    pub const fn with_small_memtables(self) -> Self {
         Self {
             has_small_memtables: true,
             ..self

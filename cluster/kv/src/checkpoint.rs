@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use rocksdb::checkpoint::Checkpoint;
 
-use crate::Store;
 use crate::database::{Database, DatabaseMetadata};
 use crate::error::{OpenError, StoreStopped};
 use crate::files::{Layout, make_dir};
@@ -57,12 +56,5 @@ impl<M: DatabaseMetadata> Database<M> {
         layout.finish_creation(metadata.id(), metadata.write_count())?;
         drop(writer);
         Ok(())
-    }
-}
-
-impl Store {
-    /// Creates an independent copy of the store; see [`Database::checkpoint`].
-    pub fn checkpoint(&self, dir: &Path) -> Result<(), CheckpointError> {
-        self.database.checkpoint(dir)
     }
 }

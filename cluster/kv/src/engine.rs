@@ -371,7 +371,7 @@ impl Reader<'_> {
     }
 
     /// Reads the values under many keys, given as encoded rows in ascending order.
-    pub(crate) fn get_sorted<'key, R: Rows>(
+    pub fn get_sorted<'key, R: Rows>(
         &self,
         keys: impl Iterator<Item = &'key [u8]>,
     ) -> Result<Vec<Option<DBPinnableSlice<'_>>>, ReadError> {
@@ -491,7 +491,7 @@ impl Batch<'_> {
 
     /// Sets a canonical value under a key. Fails with the encoded length if the value is
     /// too long to be decoded again.
-    pub(crate) fn put_canonical<R, T>(&mut self, key: &R::Key<'_>, value: &T) -> Result<(), usize>
+    pub fn put_canonical<R, T>(&mut self, key: &R::Key<'_>, value: &T) -> Result<(), usize>
     where
         R: for<'a> Rows<Value<'a> = CanonicalValue<T>>,
         T: Canonical,

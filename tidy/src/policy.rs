@@ -23,7 +23,9 @@ pub(crate) enum Component {
     Files,
     P2p,
     Cluster,
-    /// State tree, which the chain and the cluster use.
+    /// Column families on disk, which the chain and the cluster use.
+    Kv,
+    /// State tree of the chain.
     Tree,
     /// Record format, which the chain and the cluster use.
     Records,
@@ -33,8 +35,8 @@ pub(crate) enum Component {
     Api,
     /// Service that anchors a database on a chain, with or without a node in the same process.
     Anchor,
-    /// Ledger with its store, which the command line restores from snapshots.
-    Replica,
+    /// Store of the chain, which the command line restores from snapshots.
+    Store,
     /// Configuration of the node, which the command line uses too.
     Config,
     Node,
@@ -49,18 +51,18 @@ pub(crate) enum Component {
 }
 
 use Component::{
-    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Lock,
-    Node, P2p, Primitives, Records, Replica, Safety, Sim, Sql, TestSupport, Testnet, Tidy, Tree,
-    Zk,
+    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Kv,
+    Lock, Node, P2p, Primitives, Records, Safety, Sim, Sql, Store, TestSupport, Testnet, Tidy,
+    Tree, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Chain, Safety, Files, Cluster, Records, Sql, Api, Anchor, Config,
-    Replica, Zk, Cli,
+    Kv, Store, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Files, P2p, Cluster, Tree, Records,
-    Sql, Chain, Api, Anchor, Config, Replica, Node,
+    Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -80,7 +82,8 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Chain,
     Api,
     Config,
-    Replica,
+    Kv,
+    Store,
     Node,
     Cli,
     Testnet,
@@ -112,17 +115,23 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("consensus/*", Engine, &[Primitives, Consensus]),
     ("p2p", P2p, &[Primitives]),
     ("p2p/swarm", P2p, &[Primitives, P2p]),
-    ("cluster/tree", Tree, &[Primitives]),
+    ("cluster/kv", Kv, &[Primitives, Lock]),
     ("cluster/records", Records, &[Primitives]),
     ("cluster/sql", Sql, &[Primitives, Records]),
     ("cluster/catalog", Sql, &[Sql]),
-    ("cluster/raft", Cluster, &[Primitives, Lock, Cluster]),
+    ("cluster/raft", Cluster, &[Primitives, Lock, Kv]),
     (
         "cluster/*",
         Cluster,
-        &[Primitives, Lock, Tree, Records, Sql, Cluster],
+        &[Primitives, Lock, Kv, Records, Sql, Cluster],
     ),
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Sql]),
+    ("chain/tree", Tree, &[Primitives]),
+    (
+        "chain/store",
+        Store,
+        &[Primitives, Genesis, Kv, Tree, Chain],
+    ),
     ("chain/light", Chain, &[Primitives, Genesis]),
     (
         "chain/rollup",
@@ -134,7 +143,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "node/anchor",
         Anchor,
-        &[Primitives, Genesis, Cluster, Records, Chain, Api],
+        &[Primitives, Genesis, Kv, Cluster, Records, Chain, Api],
     ),
     (
         "node/signer",
@@ -143,8 +152,8 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ),
     (
         "node/replica",
-        Replica,
-        &[Primitives, Genesis, Cluster, Tree, Chain],
+        Store,
+        &[Primitives, Genesis, Kv, Tree, Chain, Store],
     ),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
@@ -230,8 +239,8 @@ mod tests {
     fn star_matches_any_subfolder() {
         assert_eq!(policy("consensus/pbft").component, Engine);
         assert_eq!(policy("consensus/safety").component, Safety);
-        assert_eq!(policy("cluster/kv").component, Cluster);
-        assert_eq!(policy("cluster/tree").component, Tree);
+        assert_eq!(policy("cluster/pyramid").component, Cluster);
+        assert_eq!(policy("chain/tree").component, Tree);
         assert!(Policy::of("cluster").is_none());
         assert!(Policy::of("util").is_none());
     }
@@ -241,6 +250,12 @@ mod tests {
         for below in ["cluster/kv", "p2p", "consensus", "consensus/pbft"] {
             assert!(!policy(below).may_use(Chain), "{below}");
         }
+        let pyramid = policy("cluster/pyramid");
+        assert!(
+            [Chain, Store, Tree]
+                .into_iter()
+                .all(|part| !pyramid.tests_may_use(part))
+        );
         assert!(!policy("cli").may_use(Node) && policy("cli").may_use(Api));
         let safety = policy("consensus/safety");
         assert!(safety.is_pure() && !safety.may_use(Files));

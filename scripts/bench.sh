@@ -8,9 +8,9 @@ rows=$(mktemp)
 trap 'rm -f "$rows"' EXIT
 
 printf '\n== Building the benchmarks (optimized: the first time takes minutes)\n'
-scripts/cargo bench --locked --workspace --bench ratios --no-run
+scripts/cargo bench --locked --workspace --bench ratios --bench replica --no-run
 printf '\n== Measuring (a quarter of an hour, and 6 GB of memory for the longest proofs; close other programs)\n'
-PYRALOG_BENCH_ROWS=$rows scripts/cargo bench --locked --workspace --bench ratios --quiet
+PYRALOG_BENCH_ROWS=$rows scripts/cargo bench --locked --workspace --bench ratios --bench replica --quiet
 
 {
   printf '| what | ours | reference | ratio | range | floor | goal |\n'

@@ -21,7 +21,7 @@ use pyralog_config::ConsensusSettings;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{BlockCount, SecretKey};
-use pyralog_replica::Replica;
+use pyralog_store::replica::Replica;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 

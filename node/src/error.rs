@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use pyralog_files::OpenError as OpenFileError;
 use pyralog_kv::OpenError as StoreError;
 use pyralog_primitives::Address;
-use pyralog_replica::OpenError;
 use pyralog_signer::{ClientError, FileError};
+use pyralog_store::replica::OpenError;
 use pyralog_swarm::StartError;
 
 use crate::abci::AbciError;

@@ -25,8 +25,8 @@ use std::path::{Path, PathBuf};
 
 use pyralog_config::home_directory;
 use pyralog_genesis::ChainId;
-use pyralog_replica::snapshot::SnapshotDir;
 use pyralog_signer::FileError;
+use pyralog_store::replica::snapshot::SnapshotDir;
 
 use crate::args::{Args, Command};
 use crate::error::NodeError;

@@ -24,10 +24,10 @@ use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{
     Address, Amount, BlockCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
 };
-use pyralog_replica::Prover;
 use pyralog_session::{ChainView, SharedChain, Submitted};
 use pyralog_sql::query::StorageError;
 use pyralog_sql::{SqlError, SqlState, shared};
+use pyralog_store::replica::Prover;
 use pyralog_store::{Store, View};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};

@@ -150,11 +150,6 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Node,
         &[Primitives, Keys, Genesis, Consensus, Safety, Files, Config],
     ),
-    (
-        "node/replica",
-        Store,
-        &[Primitives, Genesis, Kv, Tree, Chain, Store],
-    ),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),

@@ -3,7 +3,7 @@
 //! A [`Store`] contains one chain: its blocks with certificates and receipts, their
 //! indexes, the current state, and the state history. It receives finalized blocks and
 //! stores them. It does not validate blocks or state roots, and does not decide what to
-//! prune; its callers do.
+//! prune; its callers do. [`replica`] combines it with the ledger.
 //!
 //! ```text
 //! Store::open ─▶ initialize ─▶ load_tree ─▶ commit, commit, …     one writer
@@ -45,6 +45,7 @@ mod postings;
 mod prune;
 mod read;
 mod receipt_row;
+pub mod replica;
 mod rollback;
 mod rows;
 mod shared_rows;

@@ -15,7 +15,7 @@ use pyralog_api::{PyralogClient, SNAPSHOT_CHUNK_BYTES, SnapshotView};
 use pyralog_console::{Console, ProgressBar, format_table};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::Height;
-use pyralog_replica::snapshot::{RestoreError, TrustedBlock, restore};
+use pyralog_store::replica::snapshot::{RestoreError, TrustedBlock, restore};
 use serde_json::json;
 
 use super::light_client::{LightClientError, Verifier, warn_unconfirmed};

@@ -28,7 +28,7 @@ use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{
     Address, FailureCode, Hash, Height, TimestampMs, TransactionId, VotingPower,
 };
-use pyralog_replica::DurableState;
+use pyralog_store::replica::DurableState;
 use pyralog_store::{HistoryError, Store};
 use sha2::{Digest, Sha256};
 use tendermint_proto::google::protobuf::Duration;

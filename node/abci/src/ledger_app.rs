@@ -19,8 +19,8 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::{Offence, VoteKind};
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{BlockId, ByteCount, Hash, Height, Round, StateRoot};
-use pyralog_replica::DurableState;
-use pyralog_replica::snapshot::TrustedBlock;
+use pyralog_store::replica::DurableState;
+use pyralog_store::replica::snapshot::TrustedBlock;
 use tendermint_proto::google::protobuf::Timestamp;
 use tendermint_proto::v0_38::types::BlockIdFlag;
 

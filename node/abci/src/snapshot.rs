@@ -1,4 +1,4 @@
-//! State sync of `CometBFT`, with the [snapshots](pyralog_replica::snapshot) of the replica.
+//! State sync of `CometBFT`, with the [snapshots](pyralog_store::replica::snapshot) of the replica.
 //!
 //! Failure model: snapshots come from untrusted peers. The light client of `CometBFT` has verified only the app hash.
 
@@ -7,7 +7,7 @@ use std::io::{self, BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use pyralog_genesis::Genesis;
-use pyralog_replica::snapshot::{
+use pyralog_store::replica::snapshot::{
     CHUNK_BYTES, CHUNK_COUNT_MAX, RestoreError, SnapshotDir, SnapshotInfo, TrustedBlock, restore,
 };
 

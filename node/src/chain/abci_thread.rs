@@ -18,7 +18,7 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Height, SignedTransactionId};
-use pyralog_replica::snapshot::SnapshotDir;
+use pyralog_store::replica::snapshot::SnapshotDir;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 

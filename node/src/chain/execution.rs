@@ -17,7 +17,7 @@ use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::{Evidence, Vote};
 use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{Address, BlockId, ByteCount, Height, VotingPower};
-use pyralog_replica::DurableState;
+use pyralog_store::replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
 

@@ -78,8 +78,8 @@ use pyralog_p2p::Network;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{Address, BlockCount, Height};
-use pyralog_replica::{OpenError, Replica};
 use pyralog_safety::disk::Disk;
+use pyralog_store::replica::{OpenError, Replica};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 

@@ -9,8 +9,8 @@ use std::thread::JoinHandle;
 use pyralog_kv::DiskSpace;
 use pyralog_primitives::BlockCount;
 use pyralog_primitives::write_set::CommitBatch;
-use pyralog_replica::snapshot::SnapshotDir;
 use pyralog_store::Store;
+use pyralog_store::replica::snapshot::SnapshotDir;
 
 use super::halt::Halt;
 

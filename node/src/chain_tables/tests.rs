@@ -5,11 +5,11 @@ use std::sync::Arc;
 use pyralog_genesis::Genesis;
 use pyralog_kv::Options;
 use pyralog_primitives::{ByteCount, Hash};
-use pyralog_replica::Replica;
 use pyralog_session::{Database, ExternalTables as _, Users};
 use pyralog_sql::catalog::{Name, ObjectId, Table, row_prefix};
 use pyralog_sql::query::{Direction, KeyRange};
 use pyralog_sql::{ColumnOrder, Datum, KeyBuilder, Text, prefix_end};
+use pyralog_store::replica::Replica;
 use tempfile::TempDir;
 
 use super::definitions::ChainTable;

@@ -7,8 +7,8 @@ use pyralog_chain::mempool::Rejection;
 use pyralog_chain::{InvalidTransaction, ProveError, SimulateError};
 use pyralog_kv::ReadError;
 use pyralog_primitives::Height;
-use pyralog_replica::ProofError;
 use pyralog_store::HistoryError;
+use pyralog_store::replica::ProofError;
 use serde_json::json;
 
 /// Logs an internal error, and returns an RPC error without its details.

@@ -20,8 +20,8 @@ use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafIndex, TransactionId};
-use pyralog_replica::{Prover, ViewReader};
 use pyralog_store::ViewError;
+use pyralog_store::replica::{Prover, ViewReader};
 
 use super::context::RpcContext;
 use super::errors::{

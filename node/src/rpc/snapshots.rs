@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 
 use pyralog_api::{RpcError, RpcErrorKind, SNAPSHOT_CHUNK_BYTES, SnapshotChunk, SnapshotView};
 use pyralog_primitives::Height;
-use pyralog_replica::snapshot::{CHUNK_BYTES, SnapshotInfo};
+use pyralog_store::replica::snapshot::{CHUNK_BYTES, SnapshotInfo};
 
 use super::context::RpcContext;
 use super::errors::internal_error;
@@ -15,7 +15,7 @@ pub(super) fn list(context: &RpcContext) -> Vec<SnapshotView> {
     let snapshots = context
         .snapshots
         .iter()
-        .flat_map(pyralog_replica::snapshot::SnapshotDir::list);
+        .flat_map(pyralog_store::replica::snapshot::SnapshotDir::list);
     snapshots
         .map(|SnapshotInfo { height, size }| SnapshotView { height, size })
         .collect()

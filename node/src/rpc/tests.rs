@@ -16,7 +16,7 @@ use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{Amount, ByteCount, DurationMs, Hash, Height, Nonce, PublicKey, Round};
-use pyralog_replica::Replica;
+use pyralog_store::replica::Replica;
 use pyralog_telemetry::metrics::Metrics;
 use tempfile::TempDir;
 use tokio::sync::watch;

@@ -16,8 +16,8 @@ use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Amount, ByteCount, Height};
-use pyralog_replica::Replica;
 use pyralog_store::Store;
+use pyralog_store::replica::Replica;
 use pyralog_testnet::Sandbox;
 use pyralog_tree::StateTree;
 

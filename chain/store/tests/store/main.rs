@@ -14,4 +14,5 @@ mod history;
 mod kill;
 mod model;
 mod pruning;
+mod replica;
 mod snapshots;

@@ -21,9 +21,9 @@ use pyralog_primitives::transaction::{Transaction, TransactionBody};
 use pyralog_primitives::{
     Amount, ByteCount, DurationMs, Height, Nonce, SecretKey, SignBytes, TimestampMs,
 };
-use pyralog_replica::Replica;
 use pyralog_safety::guard::{Guard, guard_path};
 use pyralog_store::Store;
+use pyralog_store::replica::Replica;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 

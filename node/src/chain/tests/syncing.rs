@@ -23,8 +23,8 @@ use pyralog_p2p::{Channel, Network, PeerId};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Vote, VoteKind};
 use pyralog_primitives::{BlockId, ByteCount, Height, Round, SignBytes, TimestampMs};
-use pyralog_replica::{DurableState, Replica};
 use pyralog_store::Store;
+use pyralog_store::replica::{DurableState, Replica};
 use pyralog_swarm::{
     Clock as SwarmClock, ConnectionLimits as SwarmLimits, PeerAddress, Swarm, SwarmSettings,
 };

@@ -1,7 +1,7 @@
 //! Snapshots for state sync: a new node starts from a recent state instead of executing all blocks.
 //!
 //! A node continues from a state and from the block that produced it. So the snapshot of height *h* is block *h* with
-//! its results, followed by the [state snapshot](pyralog_store::import) of height *h* − 1. A restore imports that state,
+//! its results, followed by the [state snapshot](crate::import) of height *h* − 1. A restore imports that state,
 //! and commits the block.
 //!
 //! Invariants:
@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::{CommitError, ImportError, Store, View};
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_chain::BLOCK_WRITE_BYTES_MAX;
 use pyralog_genesis::Genesis;
@@ -30,9 +31,8 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height, StateRoot};
-use pyralog_store::{CommitError, ImportError, Store, View};
 
-use crate::Replica;
+use crate::replica::Replica;
 
 /// Size of each chunk but the last. Too low: many round trips. Too high: a chunk exceeds the limit of RPC responses.
 pub const CHUNK_BYTES: usize = 1024 * 1024;
@@ -296,7 +296,7 @@ fn import(
     genesis: &Genesis,
     dir: &Path,
 ) -> Result<(), RestoreError> {
-    let before = pyralog_store::import(dir, genesis.hash(), &Options::default(), state).map_err(
+    let before = crate::import(dir, genesis.hash(), &Options::default(), state).map_err(
         |error| match error {
             ImportError::Disk(error) => disk(error),
             error => invalid(error),

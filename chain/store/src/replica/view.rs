@@ -1,10 +1,10 @@
 //! Consistent reads of the state during commits.
 
+use crate::View;
 use pyralog_chain::StateReader;
 use pyralog_kv::ReadError;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
-use pyralog_store::View;
 
 /// Reader of the state in a [`View`]: all reads return the state after the same block.
 pub struct ViewReader(pub View);

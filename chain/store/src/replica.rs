@@ -7,14 +7,14 @@
 //! 2. the store commits the batch to disk;
 //! 3. the ledger releases the memory of the block.
 //!
-//! Step 2 requires only the [`Store`](pyralog_store::Store), so it can run on a separate
+//! Step 2 requires only the [`Store`](crate::Store), so it can run on a separate
 //! thread while the ledger executes the next block.
 
+mod ledger;
 mod proofs;
-mod replica;
 pub mod snapshot;
 mod view;
 
+pub use ledger::{DurableState, OpenError, Replica};
 pub use proofs::{ProofError, Prover};
-pub use replica::{DurableState, OpenError, Replica};
 pub use view::ViewReader;

@@ -25,8 +25,8 @@ use pyralog_primitives::{
     Amount, BlockId, ByteCount, Compute, Domain, DurationMs, GenesisHash, Height, Nonce, PublicKey,
     Round, SecretKey, SignBytes, Signature, TimestampMs,
 };
-use pyralog_replica::Replica;
 use pyralog_store::Store;
+use pyralog_store::replica::Replica;
 use pyralog_tree::StateTree;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::{HistoryError, Store};
 use pyralog_chain::{
     ProvableState, ProveError, StateReader, prove_event, prove_receipt, prove_transaction,
     prove_validators,
@@ -14,7 +15,6 @@ use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Height, LeafIndex, TransactionId};
-use pyralog_store::{HistoryError, Store};
 
 /// Error: no proof was created.
 #[derive(Debug, thiserror::Error)]

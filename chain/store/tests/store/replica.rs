@@ -23,7 +23,7 @@ use pyralog_primitives::{
     Amount, BlockId, ByteCount, Compute, DurationMs, Height, LeafIndex, Nonce, Round, SecretKey,
     SignBytes, TimestampMs, TransactionId,
 };
-use pyralog_replica::{ProofError, Replica};
+use pyralog_store::replica::{ProofError, Replica};
 
 const CHAIN: &str = "dev-replica";
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::{CommitError, Head, InitializeError, Store, TreeError};
 use pyralog_chain::{
     Application, Ledger, ProvableState, Rules, StateError, StateReader, Tip, genesis_state,
     memory_min,
@@ -13,10 +14,9 @@ use pyralog_primitives::block::receipts_root;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue};
 use pyralog_primitives::{ByteCount, Height};
-use pyralog_store::{CommitError, Head, InitializeError, Store, TreeError};
 use pyralog_tree::StateTree;
 
-use crate::Prover;
+use crate::replica::Prover;
 
 /// Reader of the durable state, for the ledger.
 #[derive(Clone)]

@@ -99,7 +99,7 @@ record-chains: ## record the chains that the tests replay again
 .PHONY: oracle
 oracle: ## record the results of PostgreSQL 15 for the SQL tests again
 	$(call say,Recording (about five minutes))
-	scripts/postgres.sh cluster/sql/testdata/record.sh
+	scripts/postgres.sh cluster/types/testdata/record.sh
 	scripts/postgres.sh scripts/nextest.sh --workspace --test queries --test writes --test sessions --test engines -- \
 		--profile one --run-ignored only --test-threads 1 record_
 

@@ -11,9 +11,9 @@ use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
-use pyralog_sql::SqlState;
-use pyralog_sql::query::{Direction, KeyRange, StorageError};
 use pyralog_sql::shared::{Command, CommandContext, DatabaseReader, execute};
+use pyralog_types::SqlState;
+use pyralog_types::storage::{Direction, KeyRange, StorageError};
 
 use crate::action::ActionExecutor;
 use crate::action_error::{ActionError, ActionFailure};

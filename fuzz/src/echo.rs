@@ -17,7 +17,7 @@ use pyralog_pgwire::{
     Backend, CopyFormat, CsvFormat, Interrupt, Oid, ScramVerifier, Session, SqlError, TextFormat,
     TypeInfo,
 };
-use pyralog_sql::Datum;
+use pyralog_types::Datum;
 
 /// Maximum number of copied rows that a session remembers.
 const ROW_COUNT_MAX: usize = 100;
@@ -79,6 +79,11 @@ impl Session for EchoSession {
     type Syntax = String;
     type Statement = String;
     type Cursor = Rows;
+
+    fn find_parameter(&self, sql: &str) -> Option<(String, usize)> {
+        let position = sql.chars().position(|character| character == '$')?;
+        Some(("$1".to_owned(), position + 1))
+    }
 
     fn parse(&mut self, sql: &str) -> Result<Vec<String>, SqlError> {
         let statements = sql.split(';').map(str::trim);

@@ -4,11 +4,11 @@ use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SchemaHash, SecretSeed, TransactionNumber};
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, Condition, ErasedContent, IndexWrite, Key, NewRow,
     ReadVersion, SessionId, Write, find_conflict,
 };
-use pyralog_sql::{decode_cell, encode_cell};
+use pyralog_types::{decode_cell, encode_cell};
 
 use crate::partition::Partition;
 

@@ -25,10 +25,11 @@ use pyralog_primitives::{
     Address, Amount, BlockCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
 };
 use pyralog_session::{ChainView, SharedChain, Submitted};
-use pyralog_sql::query::StorageError;
-use pyralog_sql::{SqlError, SqlState, shared};
+use pyralog_sql::shared;
 use pyralog_store::replica::Prover;
 use pyralog_store::{Store, View};
+use pyralog_types::storage::StorageError;
+use pyralog_types::{SqlError, SqlState};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 

@@ -29,7 +29,9 @@ pub(crate) enum Component {
     Tree,
     /// Record format, which the chain and the cluster use.
     Records,
-    /// SQL values and commands, which the chain and the cluster use; and the system catalogue.
+    /// SQL values and commands.
+    Types,
+    /// SQL engine, which the chain and the cluster use; and the system catalogue.
     Sql,
     Chain,
     Api,
@@ -53,16 +55,16 @@ pub(crate) enum Component {
 use Component::{
     Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Kv,
     Lock, Node, P2p, Primitives, Records, Safety, Sim, Sql, Store, TestSupport, Testnet, Tidy,
-    Tree, Zk,
+    Tree, Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Chain, Safety, Files, Cluster, Records, Sql, Api, Anchor, Config,
-    Kv, Store, Zk, Cli,
+    Primitives, Keys, Genesis, Chain, Safety, Files, Cluster, Records, Types, Sql, Api, Anchor,
+    Config, Kv, Store, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Files, P2p, Cluster, Tree, Records,
-    Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
+    Types, Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -78,6 +80,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Cluster,
     Tree,
     Records,
+    Types,
     Sql,
     Chain,
     Api,
@@ -117,15 +120,23 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("p2p/swarm", P2p, &[Primitives, P2p]),
     ("cluster/kv", Kv, &[Primitives, Lock]),
     ("cluster/records", Records, &[Primitives]),
-    ("cluster/sql", Sql, &[Primitives, Records]),
-    ("cluster/catalog", Sql, &[Sql]),
+    ("cluster/types", Types, &[Primitives, Records]),
+    ("cluster/sql", Sql, &[Primitives, Records, Types]),
+    ("cluster/archive", Cluster, &[Primitives, Records, Types]),
+    ("cluster/pgwire", Cluster, &[Types]),
+    (
+        "cluster/pyramid",
+        Cluster,
+        &[Primitives, Kv, Records, Types, Cluster],
+    ),
+    ("cluster/catalog", Sql, &[Types, Sql]),
     ("cluster/raft", Cluster, &[Primitives, Lock, Kv]),
     (
         "cluster/*",
         Cluster,
-        &[Primitives, Lock, Kv, Records, Sql, Cluster],
+        &[Primitives, Lock, Kv, Records, Types, Sql, Cluster],
     ),
-    ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Sql]),
+    ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Types, Sql]),
     ("chain/tree", Tree, &[Primitives]),
     (
         "chain/store",
@@ -208,6 +219,7 @@ impl Policy {
                 | Safety
                 | Tree
                 | Records
+                | Types
                 | Sql
                 | Chain
                 | Config
@@ -251,6 +263,7 @@ mod tests {
                 .into_iter()
                 .all(|part| !pyramid.tests_may_use(part))
         );
+        assert!(!pyramid.may_use(Sql) && !policy("cluster/pgwire").may_use(Sql));
         assert!(!policy("cli").may_use(Node) && policy("cli").may_use(Api));
         let safety = policy("consensus/safety");
         assert!(safety.is_pure() && !safety.may_use(Files));

@@ -13,7 +13,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_pyramid::{AuditReport, PartitionId, PartitionSnapshot};
 use pyralog_records::{Anchor, AnchorError, AnchoredLog, ColumnValues, push_value};
-use pyralog_sql::parse_cell;
+use pyralog_types::parse_cell;
 use serde::Serialize;
 
 use super::db::open;

@@ -16,7 +16,7 @@ use pyralog_prover::DevCircuit;
 use pyralog_records::{
     Column, DisclosedField, DisclosedValue, DisclosedValues, ROW_PROOF_BYTES_MAX, RowProof,
 };
-use pyralog_sql::{cell_text, parse_cell};
+use pyralog_types::{cell_text, parse_cell};
 use pyralog_zk::column_range::{Bounds, ColumnRange, ColumnRangeCircuit};
 use pyralog_zk::groth16::{
     KeyError, Proof, UNSAFE_KEYS, VerifyingKey, development_keys, encode_field,

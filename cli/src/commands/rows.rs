@@ -8,7 +8,7 @@ use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::{decode_hex, encode_hex};
 use pyralog_primitives::{Address, GenesisHash, Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, ProvedRow, ProvedValue, ProvedVersion, RowProof};
-use pyralog_sql::cell_text;
+use pyralog_types::cell_text;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::runtime;

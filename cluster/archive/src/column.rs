@@ -11,7 +11,7 @@ use parquet::column::writer::ColumnWriter;
 use parquet::data_type::{ByteArray, DataType, FixedLenByteArray};
 use parquet::errors::ParquetError;
 use parquet::schema::types::Type;
-use pyralog_sql::cell_text;
+use pyralog_types::cell_text;
 
 /// Maximum precision of a decimal in 16 bytes.
 const DECIMAL_DIGITS_MAX: u8 = 38;

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use pyralog_sql::SqlType;
 use pyralog_sql::catalog::SystemRows;
-use pyralog_sql::{ColumnType, Datum, ElementType, SqlType};
+use pyralog_types::{ColumnType, Datum, ElementType};
 
 use crate::layout::{Layout, LayoutColumn};
 use crate::value::{Row, text, vector};

@@ -1,12 +1,13 @@
 //! Texts of definitions: `pg_get_indexdef`, `pg_get_constraintdef` and similar functions.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, Constraint, ConstraintKind, Deferral, IndexTerm, ObjectId, ObjectName,
     ReferentialAction, Relation, Table,
 };
 use pyralog_sql::deparse::{deparse_expression, deparse_view};
 use pyralog_sql::expression::{parse_object_name, quote_identifier};
-use pyralog_sql::{Datum, Environment, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::index::{IndexInfo, find_index, index_of};
 use crate::reference::to_id;

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::ObjectId;
-use pyralog_sql::{Datum, Environment};
+use pyralog_types::Datum;
 
 use crate::constant;
 use crate::layout::Layout;

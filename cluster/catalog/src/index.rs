@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use pyralog_sql::ColumnOrder;
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, Constraint, ConstraintKind, IndexColumn, IndexTerm, Name, ObjectId,
     Relation, Table,
 };
+use pyralog_types::ColumnOrder;
 
 /// Index of a table.
 pub(crate) struct IndexInfo<'a> {

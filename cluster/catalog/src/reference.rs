@@ -1,8 +1,9 @@
 //! Names of types, functions and system relations, and their ids.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{ObjectId, ObjectName, Relation};
 use pyralog_sql::expression::{call_system_function, parse_object_name, quote_identifier};
-use pyralog_sql::{Datum, Environment, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::constant;
 use crate::functions::{Function, functions_named};

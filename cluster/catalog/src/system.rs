@@ -4,7 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use pyralog_sql::catalog::{ObjectId, Relation};
 use pyralog_sql::expression::call_system_function;
-use pyralog_sql::{Datum, Environment, SqlError, SystemCatalog, SystemRelation};
+use pyralog_sql::{Environment, SystemCatalog, SystemRelation};
+use pyralog_types::{Datum, SqlError};
 
 use crate::definition::{
     constraint_definition, expression_text, index_definition, relation_name, serial_sequence,

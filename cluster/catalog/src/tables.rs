@@ -22,7 +22,8 @@ mod types;
 use std::sync::{Arc, OnceLock};
 
 use pyralog_sql::catalog::{Name, SystemRows};
-use pyralog_sql::{Datum, Environment, SqlError, VirtualRelation};
+use pyralog_sql::{Environment, VirtualRelation};
+use pyralog_types::{Datum, SqlError};
 
 pub(crate) use self::constraint::constrained_table;
 pub(crate) use self::depend::comment;

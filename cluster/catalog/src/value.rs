@@ -1,7 +1,7 @@
 //! Values and rows of system relations.
 
 use pyralog_sql::catalog::{Name, ObjectId};
-use pyralog_sql::{Array, Datum, Dimension, Text};
+use pyralog_types::{Array, Datum, Dimension, Text};
 
 use crate::layout::Layout;
 

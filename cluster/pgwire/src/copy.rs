@@ -75,7 +75,7 @@ impl Default for CsvFormat {
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
-    use pyralog_sql::{ColumnType, Datum, TimeZone};
+    use pyralog_types::{ColumnType, Datum, TimeZone};
 
     use super::*;
     use crate::error::SqlError;

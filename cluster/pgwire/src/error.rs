@@ -5,7 +5,7 @@
 use std::fmt;
 
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
-use pyralog_sql::{InputError, SqlState};
+use pyralog_types::{InputError, SqlState};
 
 /// Weight of an error or notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,8 +249,8 @@ impl fmt::Debug for SqlError {
 
 impl std::error::Error for SqlError {}
 
-impl From<pyralog_sql::SqlError> for SqlError {
-    fn from(error: pyralog_sql::SqlError) -> Self {
+impl From<pyralog_types::SqlError> for SqlError {
+    fn from(error: pyralog_types::SqlError) -> Self {
         let severity = match error.state() {
             SqlState::SUCCESS => Severity::Notice,
             state if state.code().starts_with("01") => Severity::Warning,

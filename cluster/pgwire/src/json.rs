@@ -12,7 +12,7 @@
 //! | others | string with PostgreSQL's text |
 
 use bytes::BytesMut;
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 use serde::de::IgnoredAny;
 
 use crate::error::SqlError;
@@ -150,7 +150,7 @@ impl ResultWriter for JsonRows {
 
 #[cfg(test)]
 mod tests {
-    use pyralog_sql::Text;
+    use pyralog_types::Text;
 
     use super::*;
     use crate::type_info::TypeInfo;

@@ -34,7 +34,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 use tokio::sync::Notify;
 
 use crate::copy::CopyFormat;
@@ -103,6 +103,9 @@ pub trait Session: Send + 'static {
     /// Parses a string of statements without looking at the catalogue. A syntax error anywhere
     /// fails the whole string. Empty statements are left out.
     fn parse(&mut self, sql: &str) -> Result<Vec<Self::Syntax>, SqlError>;
+
+    /// Returns the first parameter in a string of statements, such as `$1`, and its position.
+    fn find_parameter(&self, sql: &str) -> Option<(String, usize)>;
 
     /// Resolves names and types. `parameter_types` are those that the client specified, which
     /// may be fewer than there are parameters. The session derives the others, and may refuse

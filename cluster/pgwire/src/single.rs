@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 use tokio::time::Instant;
 
 use crate::connection::{BATCH_ROWS_MAX, deadline_after, supervise};

@@ -13,7 +13,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use pyralog_sql::{ColumnType, ElementType, EnumType};
+use pyralog_types::{ColumnType, ElementType, EnumType};
 
 /// Object identifier of PostgreSQL's catalogue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -238,7 +238,7 @@ fn modifier(column_type: &ColumnType) -> i32 {
 
 #[cfg(test)]
 mod tests {
-    use pyralog_sql::NumericModifier;
+    use pyralog_types::NumericModifier;
 
     use super::*;
 

@@ -4,7 +4,7 @@
 //! `…_send` and `…_recv`; `testdata/binary.jsonl` has recorded examples of all types. Numbers
 //! are big-endian, and dates count from the year 2000.
 //!
-//! [`Datum`]: pyralog_sql::Datum
+//! [`Datum`]: pyralog_types::Datum
 
 mod array;
 mod decode;
@@ -50,7 +50,7 @@ impl Format {
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
-    use pyralog_sql::{CharacterLimit, ColumnType, Datum, ElementType, EnumType, Text, TimeZone};
+    use pyralog_types::{CharacterLimit, ColumnType, Datum, ElementType, EnumType, Text, TimeZone};
 
     use super::*;
     use crate::type_info::{Oid, TypeInfo};

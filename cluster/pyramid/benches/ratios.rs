@@ -33,10 +33,10 @@ use pyralog_pyramid::{ClusterId, PartitionId, ProofScope, Pyramid, insert_schema
 use pyralog_records::{
     Column, RowProof, Schema, SchemaHash, SecretSeed, TransactionNumber, push_value,
 };
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, ReadVersion, SessionId, Write,
 };
-use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder};
 use tokio::sync::oneshot;
 
 /// Number of concurrent writers.

@@ -38,7 +38,7 @@ use pyralog_archive::{
 };
 use pyralog_kv::{DatabaseMetadata as _, Durability, ReadError, Rows as _, ScanKind, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex};
-use pyralog_sql::command::TableId;
+use pyralog_types::command::TableId;
 use tokio::sync::OwnedMutexGuard;
 
 use self::cache::FileCache;

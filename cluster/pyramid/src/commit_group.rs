@@ -20,7 +20,7 @@ use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{
     ColumnValues, LeafHasher, Operation, RecordContent, RecordHead, RecordSalts, RecordSecret,
 };
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, ErasedContent, KEY_PREFIX_BYTES, Key, PartitionReader, ReadVersion, TableId, Write,
     find_conflict,
 };

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use pyralog_kv::{Durability, ReadError};
 use pyralog_primitives::Hash;
-use pyralog_sql::command::Command;
+use pyralog_types::command::Command;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::archive::ArchiveGuard;

@@ -9,8 +9,8 @@ use pyralog_primitives::LeafIndex;
 use pyralog_records::{
     ColumnValues, Operation, RecordSalts, Schema, TransactionNumber, push_value,
 };
-use pyralog_sql::Datum;
-use pyralog_sql::command::{TableId, Write};
+use pyralog_types::Datum;
+use pyralog_types::command::{TableId, Write};
 
 use crate::header::ClusterId;
 use crate::rows::StoredRow;

@@ -6,7 +6,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_kv::{ReadError, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SchemaHash, ValuesError};
-use pyralog_sql::command::{COMMAND_BYTES_MAX, Conflict, InvalidCommand, Key};
+use pyralog_types::command::{COMMAND_BYTES_MAX, Conflict, InvalidCommand, Key};
 
 use crate::header::PartitionId;
 use crate::replication::LogError;

@@ -10,8 +10,8 @@ use std::ops::{ControlFlow, Range};
 use pyralog_kv::{Cursor, ReadError, Rows, ScanKind, corrupt_row};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::TransactionNumber;
-use pyralog_sql::command::WRITE_COUNT_MAX;
-use pyralog_sql::query::{
+use pyralog_types::command::WRITE_COUNT_MAX;
+use pyralog_types::storage::{
     History as SqlHistory, KeyRange, RetainedVersions, RowVersion, StorageError,
     StoredRow as SqlRow,
 };

@@ -15,8 +15,8 @@ use pyralog_kv::{ReadError, Reader, RowError, RowValue as _, ScanKind, corrupt_r
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex};
 use pyralog_records::{BitmapChunk, ColumnValues, LatestRecords, push_value};
-use pyralog_sql::Datum;
-use pyralog_sql::command::{KEY_PREFIX_BYTES, Key, TableId, Write};
+use pyralog_types::Datum;
+use pyralog_types::command::{KEY_PREFIX_BYTES, Key, TableId, Write};
 
 use crate::committer::commit_alone;
 use crate::error::MaintenanceError;

@@ -2,7 +2,7 @@
 //!
 //! A [`Pyramid`] contains the partitions of one node in a [`Database`](pyralog_kv::Database).
 //! Each partition is a set of rows and index entries that changes only by
-//! [commands](pyralog_sql::command). Every change of a row appends a
+//! [commands](pyralog_types::command). Every change of a row appends a
 //! [record](pyralog_records) to the record log of the partition.
 //!
 //! # Path of a command

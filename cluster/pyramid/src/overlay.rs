@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use pyralog_kv::{Batch, Cursor, ReadError, Reader, RowError, RowKey, Rows, ScanKind, corrupt_row};
-use pyralog_sql::command::Command;
+use pyralog_types::command::Command;
 
 use crate::header::PartitionId;
 use crate::rows::{PartitionKey, ValueBytes};

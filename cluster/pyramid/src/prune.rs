@@ -9,7 +9,7 @@ use pyralog_kv::{Batch, Durability, ReadError, Reader, RowValue, ScanKind};
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SecretSeed, TransactionNumber};
-use pyralog_sql::command::{Command, CommandId, CommandNumber, SessionId, Write};
+use pyralog_types::command::{Command, CommandId, CommandNumber, SessionId, Write};
 
 use crate::commit_group::is_expired;
 use crate::error::{CommitError, MaintenanceError, Rejection};

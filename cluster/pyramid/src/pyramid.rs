@@ -12,8 +12,8 @@ use pyralog_kv::{
     Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
 };
 use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
-use pyralog_sql::command::{COMMAND_BYTES_MAX, Command, TableId};
-use pyralog_sql::{IndexId, KeyBuilder};
+use pyralog_types::command::{COMMAND_BYTES_MAX, Command, TableId};
+use pyralog_types::{IndexId, KeyBuilder};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::archive::ArchiveState;

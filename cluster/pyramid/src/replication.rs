@@ -19,7 +19,7 @@ use pyralog_kv::{Durability, ReadError, StoreStopped};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{Domain, LeafCount};
-use pyralog_sql::command::{Command, CommandId};
+use pyralog_types::command::{Command, CommandId};
 
 use crate::commit_group::CommitGroup;
 use crate::committer::write_group;

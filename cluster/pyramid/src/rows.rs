@@ -10,7 +10,7 @@ use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, RecordSalts, RecordSecret, TransactionNumber};
-use pyralog_sql::command::{KEY_PREFIX_BYTES, Key, SessionId};
+use pyralog_types::command::{KEY_PREFIX_BYTES, Key, SessionId};
 
 use crate::header::{PartitionHeader, PartitionId};
 

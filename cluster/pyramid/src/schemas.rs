@@ -11,8 +11,8 @@ use pyralog_kv::RowError;
 use pyralog_primitives::codec::{Bytes, Canonical};
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::{Column, ColumnValues, Schema, SchemaHash, push_value};
-use pyralog_sql::command::{ErasedContent, Key, NewRow, TableId, Write};
-use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, KeyLayout};
+use pyralog_types::command::{ErasedContent, Key, NewRow, TableId, Write};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, KeyLayout};
 
 use crate::header::ClusterId;
 

@@ -13,8 +13,8 @@ use pyralog_kv::{
 };
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, Schema};
-use pyralog_sql::command::{ErasedContent, ReadVersion};
-use pyralog_sql::query::Direction;
+use pyralog_types::command::{ErasedContent, ReadVersion};
+use pyralog_types::storage::Direction;
 
 use crate::archive::ArchiveState;
 use crate::erasure::ColumnEffect;

@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use pyralog_kv::{MemoryRead, RowError, RowValue as _, ScanKind};
-use pyralog_sql::query::{History, KeyRange, Storage, StorageError, StoredRow as SqlRow};
+use pyralog_types::storage::{History, KeyRange, Storage, StorageError, StoredRow as SqlRow};
 use tokio::task::block_in_place;
 
 use crate::rows::{Current, IndexTarget, StoredRow, ValueBytes};

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use pyralog_kv::{Reader, ScanKind};
 use pyralog_records::Anchor;
-use pyralog_sql::command::TableId;
+use pyralog_types::command::TableId;
 
 use self::log_check::CheckedLog;
 use self::record_check::{CheckedRows, Comparison};

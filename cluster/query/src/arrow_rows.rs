@@ -22,7 +22,7 @@ use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use arrow::error::ArrowError;
 use arrow::ipc::writer::StreamWriter;
 use pyralog_sql::columnar::{DECIMAL_DIGITS_MAX, Kind, decode_decimal};
-use pyralog_sql::{ColumnType, Date, Datum, Timestamp, encode_cell};
+use pyralog_types::{ColumnType, Date, Datum, Timestamp, encode_cell};
 
 /// Time zone of `timestamp with time zone`.
 const UTC: &str = "UTC";
@@ -242,7 +242,7 @@ impl ArrowRows {
 mod tests {
     use arrow::ipc::reader::StreamReader;
     use arrow::util::display::array_value_to_string;
-    use pyralog_sql::{NumericModifier, TimeZone};
+    use pyralog_types::{NumericModifier, TimeZone};
 
     use super::*;
 

@@ -18,7 +18,7 @@ use arrow::array::{Array, ArrayRef};
 use pyralog_primitives::LeafCount;
 use pyralog_sql::catalog::{Column, ObjectId, Table};
 use pyralog_sql::columnar::TableScan;
-use pyralog_sql::query::{History, KeyRange};
+use pyralog_types::storage::{History, KeyRange};
 
 use crate::error::Failure;
 use crate::key_ranges::{estimate_rows, forward};

@@ -28,7 +28,7 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use pyralog_sql::columnar::{JoinKind, Relation, Step};
-use pyralog_sql::query::KeyRange;
+use pyralog_types::storage::KeyRange;
 use tokio::time::{Instant, timeout_at};
 
 use crate::cache::CachedSnapshot;

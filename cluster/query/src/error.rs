@@ -1,7 +1,7 @@
 //! Failures of a large read.
 
 use datafusion_common::DataFusionError;
-use pyralog_sql::SqlError;
+use pyralog_types::SqlError;
 
 /// Failure of a large read. No row was returned.
 #[derive(Debug, thiserror::Error)]

@@ -19,12 +19,12 @@ use datafusion_common::Result;
 use datafusion_expr::ColumnarValue;
 use datafusion_physical_expr::PhysicalExpr;
 use datafusion_physical_expr::expressions::Column;
-use pyralog_sql::Datum;
 use pyralog_sql::columnar::{
     Arithmetic, DECIMAL_DIGITS_MAX, Kind, Operation, RowEvaluator, Scalar,
 };
 use pyralog_sql::expression::Comparison;
 use pyralog_sql::query::datum_bytes;
+use pyralog_types::Datum;
 
 use crate::decimal::{checked_decimals, decimals, scaled};
 use crate::error::Failure;
@@ -526,8 +526,8 @@ fn convert(array: &ArrayRef, from: &Kind, to: &Kind) -> Outcome {
                     i32::MAX => Ok(i64::MAX),
                     day => {
                         let micros = i64::from(day).checked_mul(DAY_MICROS);
-                        let time = micros.and_then(pyralog_sql::Timestamp::new);
-                        time.map(pyralog_sql::Timestamp::get)
+                        let time = micros.and_then(pyralog_types::Timestamp::new);
+                        time.map(pyralog_types::Timestamp::get)
                             .ok_or(Failure::Unsupported)
                     }
                 }

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use pyralog_sql::query::{Direction, KeyRange};
+use pyralog_types::storage::{Direction, KeyRange};
 
 use crate::cache::{CachedRows, ScanRange};
 use crate::error::Failure;

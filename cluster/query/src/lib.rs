@@ -54,7 +54,7 @@ use datafusion_physical_plan::execute_stream;
 use futures::TryStreamExt;
 use pyralog_primitives::LeafCount;
 use pyralog_sql::columnar::{Kind, Relation, RowSource};
-use pyralog_sql::{Datum, SqlError};
+use pyralog_types::{Datum, SqlError};
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;

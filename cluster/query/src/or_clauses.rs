@@ -46,8 +46,8 @@ pub(crate) fn extract_filter(condition: &Scalar, columns: &[usize]) -> Option<Sc
 
 #[cfg(test)]
 mod tests {
-    use pyralog_sql::Datum;
     use pyralog_sql::expression::Comparison;
+    use pyralog_types::Datum;
 
     use super::*;
 

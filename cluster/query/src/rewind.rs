@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use pyralog_primitives::LeafCount;
-use pyralog_sql::command::TableId;
-use pyralog_sql::query::{History, KeyRange, Storage, StorageError, StoredRow};
+use pyralog_types::command::TableId;
+use pyralog_types::storage::{History, KeyRange, Storage, StorageError, StoredRow};
 
 use crate::cache::table_of;
 use crate::error::Failure;

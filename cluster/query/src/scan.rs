@@ -14,7 +14,7 @@ use datafusion_execution::{SendableRecordBatchStream, TaskContext};
 use datafusion_physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion_physical_plan::streaming::PartitionStream;
 use pyralog_sql::columnar::{Kind, TableScan};
-use pyralog_sql::query::{KeyRange, Storage};
+use pyralog_types::storage::{KeyRange, Storage};
 
 use crate::cache::{CachedRows, CachedSnapshot, ScanRange};
 use crate::dynamic_filter::ColumnFilter;

@@ -10,7 +10,7 @@ use arrow::datatypes::{
     DataType, Decimal128Type, Field, Int16Type, Int32Type, Int64Type, Schema, SchemaRef,
 };
 use pyralog_sql::columnar::{DECIMAL_DIGITS_MAX, Kind, decode_decimal};
-use pyralog_sql::{Date, Datum, Numeric, Text, Time, Timestamp, Uuid, decode_cell, encode_cell};
+use pyralog_types::{Date, Datum, Numeric, Text, Time, Timestamp, Uuid, decode_cell, encode_cell};
 
 use crate::error::Failure;
 

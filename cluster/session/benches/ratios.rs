@@ -16,10 +16,10 @@ use pyralog_pyramid::{PartitionId, PartitionSnapshot, Pyramid, insert_schema};
 use pyralog_records::{Column, Schema, SchemaHash, SecretSeed, TransactionNumber, push_value};
 use pyralog_session::{ClientSession, Database, ROWS, Statement, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, ReadVersion, SessionId, Write,
 };
-use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, Text};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, Text};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;

@@ -19,7 +19,7 @@ use pyralog_pgwire::session::{Execution, Login};
 use pyralog_pgwire::{Backend as _, Interrupt, Session as _};
 use pyralog_session::{ClientSession, Database, Statement, Users};
 use pyralog_sql::catalog::Name;
-use pyralog_sql::{ColumnType, Datum};
+use pyralog_types::{ColumnType, Datum};
 use tpchgen::generators::{
     CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator,
     PartSuppGenerator, RegionGenerator, SupplierGenerator,
@@ -86,12 +86,12 @@ fn column_types(table: &str) -> Vec<ColumnType> {
         }
         let characters = || {
             let digits = rest.split(['(', ')']).nth(1)?;
-            pyralog_sql::CharacterLimit::new(digits.parse().ok()?)
+            pyralog_types::CharacterLimit::new(digits.parse().ok()?)
         };
         Some(match rest.split([' ', '(', ')']).next()? {
             "integer" => ColumnType::Int4,
             "date" => ColumnType::Date,
-            "numeric" => ColumnType::Numeric(pyralog_sql::NumericModifier::new(15, 2)),
+            "numeric" => ColumnType::Numeric(pyralog_types::NumericModifier::new(15, 2)),
             "char" => ColumnType::Char(characters()?),
             _ => ColumnType::Varchar(characters()),
         })

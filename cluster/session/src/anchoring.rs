@@ -9,7 +9,7 @@ use std::time::Duration;
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::{Hash, LeafCount};
 use pyralog_pyramid::{CommitError, PartitionSnapshot, SnapshotError};
-use pyralog_sql::{Datum, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::sync::watch;
 use tokio::time::timeout;
 

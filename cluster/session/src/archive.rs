@@ -4,8 +4,9 @@ use std::sync::atomic::Ordering;
 
 use pyralog_primitives::{LeafCount, TimestampMs};
 use pyralog_pyramid::{ArchivingError, Location, SnapshotError};
-use pyralog_sql::query::History as _;
-use pyralog_sql::{Datum, Session as _, SqlError, SqlState};
+use pyralog_sql::Session as _;
+use pyralog_types::storage::History as _;
+use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 use tracing::warn;
 

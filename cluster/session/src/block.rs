@@ -5,7 +5,8 @@ use std::pin::Pin;
 
 use pyralog_pgwire::SqlError;
 use pyralog_pgwire::session::Execution;
-use pyralog_sql::{Datum, DoBlock, DoStatement, Syntax};
+use pyralog_sql::{DoBlock, DoStatement, Syntax};
+use pyralog_types::Datum;
 
 use crate::session::ClientSession;
 

@@ -13,12 +13,10 @@ use pyralog_primitives::state::RowRange;
 use pyralog_primitives::{Address, Height, LeafIndex, TimestampMs};
 use pyralog_records::{ColumnValues, Operation, Schema};
 use pyralog_sql::catalog::{Name, ObjectId, Privileges, RowKey, SystemRows, Table};
-use pyralog_sql::query::{History as _, RetainedVersions};
 use pyralog_sql::shared::{DatabaseReader as _, read_schema, table_of};
-use pyralog_sql::{
-    Array, Datum, Environment, SqlError, SqlState, SqlType, SystemRelation, Text, Timestamp,
-    VirtualRelation, decode_cell,
-};
+use pyralog_sql::{Environment, SqlType, SystemRelation, VirtualRelation};
+use pyralog_types::storage::{History as _, RetainedVersions};
+use pyralog_types::{Array, Datum, SqlError, SqlState, Text, Timestamp, decode_cell};
 
 use crate::database::{Database, Snapshot, WeakDatabase, read_error};
 use crate::shared::{CURSOR_BITS, SharedChain, SharedRows};

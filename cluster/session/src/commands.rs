@@ -2,8 +2,8 @@
 
 use pyralog_primitives::codec::List;
 use pyralog_pyramid::{CommitError, LogError, Rejection};
-use pyralog_sql::command::{Condition, Conflict, IndexWrite, WRITE_COUNT_MAX, Write};
-use pyralog_sql::{SqlError, SqlState};
+use pyralog_types::command::{Condition, Conflict, IndexWrite, WRITE_COUNT_MAX, Write};
+use pyralog_types::{SqlError, SqlState};
 
 type Bounded<T> = List<T, WRITE_COUNT_MAX>;
 type Changes = (Bounded<Write>, Bounded<IndexWrite>, Bounded<Condition>);

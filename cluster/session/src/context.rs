@@ -11,9 +11,10 @@ use pyralog_pgwire::{Interrupt, ScramVerifier};
 use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, Sequence};
 use pyralog_sql::{
-    ConnectedClient, Datum, Environment, LockStrength, LockWait, Session as _, SqlError, SqlState,
-    SystemCatalog, SystemRelation, Text, TimeZone, Timestamp, TransactionModes,
+    ConnectedClient, Environment, LockStrength, LockWait, Session as _, SystemCatalog,
+    SystemRelation, TransactionModes,
 };
+use pyralog_types::{Datum, SqlError, SqlState, Text, TimeZone, Timestamp};
 use tokio::task::block_in_place;
 
 use crate::changes;

@@ -7,12 +7,13 @@ use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
 use pyralog_pgwire::{Oid, Session as _, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
 use pyralog_sql::definition::discard_temporary;
-use pyralog_sql::query::{EmptyStorage, datum_bytes};
+use pyralog_sql::query::datum_bytes;
 use pyralog_sql::write::{Savepoint, lock_tables, set_constraints};
 use pyralog_sql::{
-    CursorMove, Datum, DiscardTarget, SessionCommand, Syntax, Text, TransactionModes,
-    parse_statements,
+    CursorMove, DiscardTarget, SessionCommand, Syntax, TransactionModes, parse_statements,
 };
+use pyralog_types::storage::EmptyStorage;
+use pyralog_types::{Datum, Text};
 
 use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use pyralog_sql::Datum;
 use pyralog_sql::catalog::Catalog;
 use pyralog_sql::query::{Portal, ResultColumn};
 use pyralog_sql::write::WriteSet;
+use pyralog_types::Datum;
 
 use crate::database::Snapshot;
 use crate::large_read::Candidate;

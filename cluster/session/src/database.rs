@@ -24,14 +24,15 @@ use pyralog_pyramid::{
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::catalog::{Catalog, Name};
-use pyralog_sql::command::{
-    Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
-};
 use pyralog_sql::definition::load_catalog;
-use pyralog_sql::query::{Limits, MemoryPool, StorageError};
+use pyralog_sql::query::{Limits, MemoryPool};
 use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};
-use pyralog_sql::{SqlError, SqlState, Timestamp};
+use pyralog_types::command::{
+    Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
+};
+use pyralog_types::storage::StorageError;
+use pyralog_types::{SqlError, SqlState, Timestamp};
 use tokio::task::block_in_place;
 use tracing::warn;
 

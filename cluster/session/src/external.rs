@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::PartitionSnapshot;
 use pyralog_sql::catalog::{ObjectId, SqlSchema, Table};
-use pyralog_sql::query::{
+use pyralog_types::storage::{
     History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
 

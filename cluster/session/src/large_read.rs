@@ -10,7 +10,8 @@ use pyralog_pgwire::SqlError;
 use pyralog_query::{Failure, Rows, estimate_read_rows};
 use pyralog_sql::columnar::ColumnarQuery;
 use pyralog_sql::query::{Limits, Portal};
-use pyralog_sql::{Datum, IsolationLevel, SqlState, SqlType, StatementKind, Syntax};
+use pyralog_sql::{IsolationLevel, SqlType, StatementKind, Syntax};
+use pyralog_types::{Datum, SqlState};
 use tokio::task::block_in_place;
 
 use crate::cursor::OpenQuery;
@@ -81,7 +82,7 @@ impl ClientSession {
         let mut check = || {
             let checked = interrupt.check();
             checked.map_err(|error| {
-                pyralog_sql::SqlError::new(SqlState::QUERY_CANCELED, error.message())
+                pyralog_types::SqlError::new(SqlState::QUERY_CANCELED, error.message())
             })
         };
         let mut sources = Vec::new();

@@ -9,8 +9,8 @@ use pyralog_pgwire::session::Login;
 use pyralog_pgwire::{
     Authentication, Backend as _, Interrupt, ScramVerifier, Session as _, SqlError,
 };
-use pyralog_sql::Timestamp;
 use pyralog_sql::catalog::{Catalog, ObjectId, Privileges, Role, RoleAttribute};
+use pyralog_types::Timestamp;
 
 use crate::database::{Database, now};
 use crate::session::ClientSession;

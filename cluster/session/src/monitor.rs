@@ -16,7 +16,8 @@ use std::time::{Duration, Instant};
 
 use pyralog_pgwire::SqlError;
 use pyralog_pgwire::session::Execution;
-use pyralog_sql::{SessionCommand, SqlState, StatementKind};
+use pyralog_sql::{SessionCommand, StatementKind};
+use pyralog_types::SqlState;
 
 use crate::cursor::{ClientCursor, Cursor};
 use crate::database::Database;

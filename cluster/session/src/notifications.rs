@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use pyralog_pgwire::session::Notification;
 use pyralog_sql::catalog::Name;
-use pyralog_sql::{SqlError, SqlState};
+use pyralog_types::{SqlError, SqlState};
 use tokio::sync::Notify;
 
 use crate::leader::PeerNotification;

@@ -6,8 +6,9 @@ use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_pyramid::{LatestBits, ProofScope, ProveError};
 use pyralog_records::{Schema, TreeHeadUpdate};
+use pyralog_sql::Session as _;
 use pyralog_sql::catalog::{ObjectId, Privileges, Relation};
-use pyralog_sql::{Datum, Session as _, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 
 use crate::anchoring::anchored_count;

@@ -7,9 +7,9 @@ use std::ops::ControlFlow;
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_pyramid::{PartitionSnapshot, SequenceState};
 use pyralog_sql::catalog::{ObjectId, Sequence};
-use pyralog_sql::command::TableId;
-use pyralog_sql::query::{Direction, KeyRange, Storage, StorageError};
-use pyralog_sql::{IndexId, KeyBuilder, SqlError, SqlState, prefix_end};
+use pyralog_types::command::TableId;
+use pyralog_types::storage::{Direction, KeyRange, Storage, StorageError};
+use pyralog_types::{IndexId, KeyBuilder, SqlError, SqlState, prefix_end};
 use tokio::sync::Mutex;
 use tokio::task::block_in_place;
 

@@ -17,15 +17,17 @@ use pyralog_pgwire::{Interrupt, Oid, Severity, SqlError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::encode_hex;
 use pyralog_sql::catalog::{Catalog, Name, Role};
-use pyralog_sql::command::{Command, ErasedContent, TableId};
 use pyralog_sql::definition::{add_temporary, drop_on_commit};
-use pyralog_sql::query::{EmptyStorage, Prepared as PreparedQuery, Storage, datum_bytes};
+use pyralog_sql::query::{Prepared as PreparedQuery, datum_bytes};
 use pyralog_sql::write::{LockState, RecordedStorage, RowLock, WriteSet, check_deferred};
 use pyralog_sql::{
-    ConnectedClient, Datum, Environment, IsolationLevel, LockStrength, LockWait, SessionCommand,
-    SqlState, SqlType, StatementKind, StatementResult, Syntax, TimeZone, TypeModifier, execute,
-    insert_rows, parse_statements, prepare_statement,
+    ConnectedClient, Environment, IsolationLevel, LockStrength, LockWait, SessionCommand, SqlType,
+    StatementKind, StatementResult, Syntax, TypeModifier, execute, insert_rows, parse_statements,
+    prepare_statement,
 };
+use pyralog_types::command::{Command, ErasedContent, TableId};
+use pyralog_types::storage::{EmptyStorage, Storage};
+use pyralog_types::{Datum, SqlState, TimeZone};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
@@ -310,7 +312,7 @@ impl ClientSession {
         run: impl FnOnce(
             &Environment<'_>,
             Option<&mut Arc<WriteSet>>,
-        ) -> Result<T, pyralog_sql::SqlError>,
+        ) -> Result<T, pyralog_types::SqlError>,
     ) -> Result<T, SqlError> {
         let statement_time = now().0;
         let transaction = self.transaction.as_mut();
@@ -606,13 +608,13 @@ impl ClientSession {
                 return Ok(Freshness::Outdated);
             }
             let holds = lock.state.holds(key, &latest.rows);
-            let holds = holds.map_err(pyralog_sql::SqlError::from)?;
+            let holds = holds.map_err(pyralog_types::SqlError::from)?;
             if !holds && !lock.state.is_absent() {
                 return Ok(Freshness::Outdated);
             }
             let is_referenced = |rows| {
                 let is_referenced = transaction.writes.is_referenced(key, rows);
-                is_referenced.map_err(pyralog_sql::SqlError::from)
+                is_referenced.map_err(pyralog_types::SqlError::from)
             };
             // A deferred constraint permits references until the commit.
             let has_new_references =
@@ -1121,6 +1123,10 @@ impl pyralog_pgwire::Session for ClientSession {
 
     fn on_last_statement(&mut self) {
         self.is_last_statement = true;
+    }
+
+    fn find_parameter(&self, sql: &str) -> Option<(String, usize)> {
+        pyralog_sql::find_parameter(sql)
     }
 
     fn parse(&mut self, sql: &str) -> Result<Vec<Syntax>, SqlError> {

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use pyralog_pgwire::session::SIGNED_TREE_HEAD;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Role, RoleAttribute, SearchPath};
-use pyralog_sql::{IsolationLevel, SqlError, SqlState, TimeZone, TransactionModes};
+use pyralog_sql::{IsolationLevel, TransactionModes};
+use pyralog_types::{SqlError, SqlState, TimeZone};
 
 use crate::distributed::{DISTRIBUTE, DISTRIBUTE_MODES};
 use crate::large_read::{ENGINES, SETTING};

@@ -26,10 +26,10 @@ use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, SecretKey};
-use pyralog_sql::SqlError;
 use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
-use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role};
+use pyralog_types::SqlError;
+use pyralog_types::storage::StorageError;
 
 pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
 pub(crate) use self::functions::{MEMBERS, members_relation};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use pyralog_pgwire::SqlError;
 use pyralog_sql::catalog::{Catalog, Name};
 use pyralog_sql::write::{ReadSet, Savepoint, WriteSet};
-use pyralog_sql::{IsolationLevel, Timestamp, TransactionModes};
+use pyralog_sql::{IsolationLevel, TransactionModes};
+use pyralog_types::Timestamp;
 
 use crate::database::{Database, Snapshot, now};
 use crate::leader::LeaderClient;

@@ -4,7 +4,8 @@ use pyralog_pgwire::session::{Column, ColumnSource};
 use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_sql::catalog::{Catalog, ObjectId};
 use pyralog_sql::query::ResultColumn;
-use pyralog_sql::{ColumnType, Datum, Environment, SqlError, SqlType, Text, TypeModifier};
+use pyralog_sql::{Environment, SqlType, TypeModifier};
+use pyralog_types::{ColumnType, Datum, SqlError, Text};
 
 const TEXT: Oid = Oid(25);
 

@@ -51,7 +51,7 @@ pub use self::table::{
 #[derive(Clone, Debug)]
 pub struct Catalog {
     /// Length of the record log after the last change, as in
-    /// [`Command::catalog_version`](crate::command::Command::catalog_version).
+    /// [`Command::catalog_version`](pyralog_types::command::Command::catalog_version).
     pub version: LeafCount,
     /// Whether a chain orders the changes of the database.
     pub is_shared: bool,
@@ -438,7 +438,7 @@ fn relation_names(relation: &Relation) -> Vec<(Name, ObjectId)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ColumnOrder, ColumnType};
+    use pyralog_types::{ColumnOrder, ColumnType};
 
     fn table(catalog: &mut Catalog, name: &str, index: &str) -> Table {
         let id = catalog.allocate_id();

@@ -28,12 +28,13 @@ mod scalar;
 
 use std::sync::Arc;
 
+use pyralog_types::storage::KeyRange;
+
 pub use self::kind::{DECIMAL_DIGITS_MAX, Kind, decode_decimal};
 pub use self::prepare::{ColumnarQuery, RowSource};
 pub use self::row_expression::{RowEvaluator, RowExpression};
 pub use self::scalar::{Arithmetic, Operation, Scalar};
 use crate::catalog::Table;
-use crate::query::KeyRange;
 
 /// Rows with columns of known types.
 #[derive(Clone, Debug)]

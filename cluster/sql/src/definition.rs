@@ -37,6 +37,8 @@ mod sequence;
 mod text;
 mod view;
 
+use pyralog_types::{SqlError, SqlState};
+
 use self::change::{Change, unknown_relation};
 use self::create::check_schema_name;
 pub use self::describe::{expression_columns, index_column_names, view_relations};
@@ -44,11 +46,9 @@ pub(crate) use self::encoding::{PastColumn, PastTable};
 pub(crate) use self::rows::schema_key;
 pub use self::rows::{add_temporary, load_catalog};
 pub use self::text::typed_default;
-use crate::SqlState;
 use crate::catalog::{Catalog, ConstraintKind, Privileges, Relation};
 use crate::query::Limits;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::statement::StatementResult;
 use crate::syntax::{CommentTarget, Definition, ObjectKind};
 use crate::write::{OnCommit, WriteSet};

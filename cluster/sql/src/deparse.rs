@@ -15,6 +15,7 @@ mod node;
 mod print;
 mod query;
 
+use pyralog_types::SqlError;
 use sqlparser::ast::Statement;
 
 use self::analyze::Analyzer;
@@ -24,7 +25,6 @@ use crate::expression::TypedExpression;
 use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder};
 use crate::query::{Context, Scope, ScopeRelation, depth, table_columns, tokenize};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
 use crate::syntax::parse_expression;
 

@@ -28,6 +28,8 @@ mod visit;
 
 use std::sync::Arc;
 
+use pyralog_types::Datum;
+
 pub use self::evaluate::Evaluator;
 pub use self::functions::quote_identifier;
 pub use self::system::{call_system_function, parse_object_name};
@@ -48,7 +50,6 @@ pub(crate) use self::{
     signature::{Function, Volatility, find_function, has_cast, internal},
     simplify::{extract_common, replace_nulls, simplify},
 };
-use crate::datum::Datum;
 use crate::query::Plan;
 use crate::sql_type::{SqlType, TypeModifier};
 

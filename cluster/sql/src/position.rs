@@ -15,8 +15,8 @@
 //! The binder adds a position only when it returns an error, so valid statements cost nothing more.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
+use pyralog_types::{ErrorPlace, SqlError, StatementPart};
 use sqlparser::ast::{
     ArrayElemTypeDef, DataType, Expr, FunctionArguments, Select, Spanned, UnaryOperator,
     ValueWithSpan, Visit, Visitor,
@@ -24,34 +24,10 @@ use sqlparser::ast::{
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
-use crate::Text;
 use crate::expression::AggregateFunction;
 use crate::expression::bind::identifier;
 use crate::query::CHAIN_LENGTH_MAX;
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
-
-/// Place of an error in the text of the client.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Place {
-    #[default]
-    Unknown,
-    /// Position.
-    At(usize),
-    /// Part of the statement whose position is to be found.
-    Part(Part),
-}
-
-/// Part of a statement that an error is about, where the binder does not know its position.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
-    /// Literal with this text.
-    Literal(Text),
-    /// Column of a relation, outside of aggregate functions.
-    Column(Arc<str>, Arc<str>),
-    /// Item of the outermost `SELECT`, from 0.
-    Item(usize),
-}
 
 /// Value with the span of its name.
 #[derive(Clone, Debug)]
@@ -156,7 +132,7 @@ pub(crate) fn span(syntax: &impl Spanned) -> Span {
 
 /// Visitor that returns the span of a part.
 struct Finder<'a> {
-    part: &'a Part,
+    part: &'a StatementPart,
     /// Number of enclosing aggregate functions.
     aggregate_depth: usize,
 }
@@ -178,7 +154,7 @@ impl Visitor for Finder<'_> {
 
     fn pre_visit_value(&mut self, value: &ValueWithSpan) -> ControlFlow<Span> {
         match (self.part, value.value.clone().into_string()) {
-            (Part::Literal(text), Some(found)) if **text == *found => {
+            (StatementPart::Literal(text), Some(found)) if **text == *found => {
                 ControlFlow::Break(value.span)
             }
             _ => ControlFlow::Continue(()),
@@ -187,7 +163,7 @@ impl Visitor for Finder<'_> {
 
     fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<Span> {
         match self.part {
-            Part::Item(index) => {
+            StatementPart::Item(index) => {
                 let item = select.projection.get(*index);
                 ControlFlow::Break(item.map_or(Span::empty(), Spanned::span))
             }
@@ -197,7 +173,7 @@ impl Visitor for Finder<'_> {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<Span> {
         self.aggregate_depth += usize::from(is_aggregate_call(expr));
-        let Part::Column(relation, column) = self.part else {
+        let StatementPart::Column(relation, column) = self.part else {
             return ControlFlow::Continue(());
         };
         let names: Vec<_> = match expr {
@@ -222,39 +198,33 @@ impl Visitor for Finder<'_> {
     }
 }
 
-impl SqlError {
+/// Positions of errors in syntax trees.
+pub(crate) trait Locate {
     /// Sets the position to the start of a span, unless there is one.
-    pub(crate) fn at(self, span: Span) -> Self {
+    fn at(self, span: Span) -> Self;
+
+    /// Sets the position to the operator before an operand, unless there is one.
+    fn at_operator_before(self, operand: &Expr) -> Self;
+
+    /// Sets the position to that of the named part, if the syntax contains it.
+    fn find_in(self, syntax: &impl Visit) -> Self;
+
+    /// Sets the position to that of an expression: of the part that the error is about, of the
+    /// operator, or of the start.
+    fn at_expression(self, expr: &Expr) -> Self;
+}
+
+impl Locate for SqlError {
+    fn at(self, span: Span) -> Self {
         self.at_position(span.start.column)
     }
 
-    /// Sets the position to the operator before an operand, unless there is one.
-    pub(crate) fn at_operator_before(self, operand: &Expr) -> Self {
+    fn at_operator_before(self, operand: &Expr) -> Self {
         self.at_position(span(operand).start.line)
     }
 
-    /// Sets the position, unless there is one.
-    pub(crate) fn at_position(mut self, position: u64) -> Self {
-        if *self.place() == Place::Unknown
-            && let Ok(position) = usize::try_from(position)
-            && position > 0
-        {
-            *self.place_mut() = Place::At(position);
-        }
-        self
-    }
-
-    /// Names the part of the statement that the error is about, for [`Self::find_in`].
-    pub(crate) fn about(mut self, part: Part) -> Self {
-        if *self.place() == Place::Unknown {
-            *self.place_mut() = Place::Part(part);
-        }
-        self
-    }
-
-    /// Sets the position to that of the named part, if the syntax contains it.
-    pub(crate) fn find_in(mut self, syntax: &impl Visit) -> Self {
-        let Place::Part(part) = self.place() else {
+    fn find_in(mut self, syntax: &impl Visit) -> Self {
+        let ErrorPlace::Part(part) = self.place() else {
             return self;
         };
         let mut finder = Finder {
@@ -266,17 +236,15 @@ impl SqlError {
         if let ControlFlow::Break(span) = found
             && span != Span::empty()
         {
-            *self.place_mut() = Place::Unknown;
+            *self.place_mut() = ErrorPlace::Unknown;
             return self.at(span);
         }
         self
     }
 
-    /// Sets the position to that of an expression: of the part that the error is about, of the
-    /// operator, or of the start.
-    pub(crate) fn at_expression(self, expr: &Expr) -> Self {
+    fn at_expression(self, expr: &Expr) -> Self {
         let found = self.find_in(expr);
-        if *found.place() != Place::Unknown {
+        if *found.place() != ErrorPlace::Unknown {
             return found;
         }
         let right = match expr {

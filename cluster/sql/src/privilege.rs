@@ -4,10 +4,10 @@
 //! with the catalogue once, so a bound statement needs no further checks as long as the catalogue and
 //! the role are the same. The relations of a view need the privileges of its owner.
 
-use crate::SqlState;
+use pyralog_types::{SqlError, SqlState};
+
 use crate::catalog::{Catalog, Name, ObjectId, Privileges, Relation, SearchPath, SqlSchema};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Relations of the system that only superusers and members of `pg_read_all_data` can read. They have
 /// passwords.

@@ -12,7 +12,7 @@
 //!   stops everything below it.
 //!
 //! A [`Prepared`] statement is immutable and can be shared between threads. A [`Portal`] keeps no
-//! reference to the [`Storage`]: each call gets the [`Environment`](crate::Environment), so it can wait in a session
+//! reference to the storage: each call gets the [`Environment`](crate::Environment), so it can wait in a session
 //! while the client reads.
 //!
 //! # Bounds
@@ -29,12 +29,12 @@ mod execute;
 mod explain;
 mod key_ranges;
 pub(crate) mod limits;
+mod memory_storage;
 mod optimize;
 pub(crate) mod plan;
 mod prepare;
 mod run;
 mod scope;
-mod storage;
 mod tokens;
 
 pub(crate) use self::as_of::{PointInTime, query_text};
@@ -51,6 +51,7 @@ pub(crate) use self::limits::{
     CHAIN_LENGTH_MAX, depth, one_row_query, parser_error, restore_operators, tokenize,
     tokenize_stored, with_parser,
 };
+pub use self::memory_storage::MemoryStorage;
 pub(crate) use self::optimize::{
     measure, measure_expression, optimize_bounded, optimize_expression,
 };
@@ -63,8 +64,4 @@ pub use self::prepare::{
 };
 pub use self::run::Run;
 pub(crate) use self::scope::{Level, Scope, ScopeColumn, ScopeRelation};
-pub use self::storage::{
-    Direction, EmptyStorage, History, KeyRange, MemoryStorage, RetainedVersions, RowVersion,
-    Storage, StorageError, StoredRow,
-};
 pub(crate) use self::tokens::split_exclusion;

@@ -6,12 +6,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use pyralog_types::storage::{History, Storage};
+use pyralog_types::{Datum, SqlError, SqlState, TimeZone, Timestamp};
+
 use crate::catalog::{Catalog, Name, ObjectId, SearchPath, SystemRows, View};
-use crate::datetime::{TimeZone, Timestamp};
-use crate::datum::Datum;
-use crate::error::SqlState;
-use crate::query::{History, Storage};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Clock, randomness, settings and sequences of a client's session.

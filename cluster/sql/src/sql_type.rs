@@ -12,7 +12,7 @@
 //! The length or precision of a type, such as the 10 of `varchar(10)`, is not a part of it but a
 //! [`TypeModifier`] beside it.
 //!
-//! [`Datum`]: crate::Datum
+//! [`Datum`]: pyralog_types::Datum
 
 mod modifier;
 mod name;
@@ -20,11 +20,11 @@ mod name;
 use std::fmt;
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, EnumType};
+
 pub use self::modifier::TypeModifier;
 pub(crate) use self::name::{TypeName, parse_type_name};
 use crate::catalog::ObjectId;
-use crate::column_type::ColumnType;
-use crate::enumeration::EnumType;
 
 /// Category of types, which decides between functions of one name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -266,7 +266,7 @@ impl SqlType {
             Self::Jsonb => ColumnType::Jsonb,
             Self::Enum(enum_type) => ColumnType::Enum(Arc::clone(enum_type)),
             Self::Array(element) => {
-                ColumnType::Array(crate::ElementType::new(element.to_column_type()?)?)
+                ColumnType::Array(pyralog_types::ElementType::new(element.to_column_type()?)?)
             }
             _ => return None,
         })

@@ -28,15 +28,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::SqlState;
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use crate::catalog::Privileges;
-use crate::datum::Datum;
 use crate::definition::define;
 use crate::expression::quote_identifier;
 use crate::privilege::{RelationAccess, check_accesses};
 use crate::query::{ExplainOptions, Limits, Prepared, ResultColumn, prepare_query};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::stack::with_depth;
 use crate::syntax::{CopySource, Definition, Node, SessionCommand, Syntax, Truncate, parse_query};

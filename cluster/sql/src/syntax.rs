@@ -20,6 +20,7 @@ mod write;
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{Expr, Query};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -50,8 +51,6 @@ pub use self::{
         TransactionModes,
     },
 };
-use crate::SqlState;
-use crate::sql_error::SqlError;
 
 /// Syntax tree of one statement.
 #[derive(Clone, Debug)]

@@ -14,9 +14,9 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_records::Anchor;
-use pyralog_sql::query::StorageError;
-use pyralog_sql::{ColumnType, Datum, Text, Timestamp};
 use pyralog_store::{StateKind, View};
+use pyralog_types::storage::StorageError;
+use pyralog_types::{ColumnType, Datum, Text, Timestamp};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use pyralog_sql::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Deferral, Index, IndexColumn, IndexTerm,
     Name, ObjectId, RowKey, SqlSchema, Table,
 };
-use pyralog_sql::{ColumnOrder, ColumnType};
+use pyralog_types::{ColumnOrder, ColumnType};
 
 /// Name of the schema.
 const SCHEMA: &str = "chain";

@@ -9,9 +9,9 @@ use pyralog_chain::shielded::ShieldedPool;
 use pyralog_primitives::state::{ChainState, StateKey};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Amount};
-use pyralog_sql::Datum;
-use pyralog_sql::query::StorageError;
 use pyralog_store::StateKind;
+use pyralog_types::Datum;
+use pyralog_types::storage::StorageError;
 
 use super::contents::{
     Row, StateAt, VisitRow, amount, decode, json, number, small_number, text, time,

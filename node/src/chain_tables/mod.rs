@@ -26,8 +26,8 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::Height;
 use pyralog_primitives::block::Block;
 use pyralog_session::{ExternalRows, ExternalSchema, ExternalTables, WeakDatabase};
-use pyralog_sql::query::StorageError;
 use pyralog_store::Store;
+use pyralog_types::storage::StorageError;
 
 use self::definitions::schema;
 use self::rows::ChainRows;

@@ -11,9 +11,9 @@ use pyralog_primitives::{Hash, Height, TransactionId};
 use pyralog_records::push_value;
 use pyralog_session::{ExternalRows, ExternalSchema, VisitPair};
 use pyralog_sql::catalog::{Table, index_entry_key, row_key, row_prefix};
-use pyralog_sql::query::{Direction, KeyRange, StorageError};
-use pyralog_sql::{ColumnOrder, Datum, Text, encode_cell};
 use pyralog_store::{TransactionLocation, View};
+use pyralog_types::storage::{Direction, KeyRange, StorageError};
+use pyralog_types::{ColumnOrder, Datum, Text, encode_cell};
 
 use super::contents::{ExecutedBlock, Row, all_rows, find_state_key, state_row};
 use super::definitions::ChainTable;

@@ -7,9 +7,9 @@ use pyralog_kv::Options;
 use pyralog_primitives::{ByteCount, Hash};
 use pyralog_session::{Database, ExternalTables as _, Users};
 use pyralog_sql::catalog::{Name, ObjectId, Table, row_prefix};
-use pyralog_sql::query::{Direction, KeyRange};
-use pyralog_sql::{ColumnOrder, Datum, KeyBuilder, Text, prefix_end};
 use pyralog_store::replica::Replica;
+use pyralog_types::storage::{Direction, KeyRange};
+use pyralog_types::{ColumnOrder, Datum, KeyBuilder, Text, prefix_end};
 use tempfile::TempDir;
 
 use super::definitions::ChainTable;

@@ -23,7 +23,7 @@ use pyralog_pgwire::{
 use pyralog_primitives::DurationMs;
 use pyralog_query::ArrowRows;
 use pyralog_session::Database;
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;

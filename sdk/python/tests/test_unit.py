@@ -142,7 +142,7 @@ def test_amounts_convert_exactly():
 
 
 def test_cells_have_the_text_of_postgresql():
-    for line in (SOURCE / "cluster/sql/testdata/golden.txt").read_text().splitlines():
+    for line in (SOURCE / "cluster/types/testdata/golden.txt").read_text().splitlines():
         sql_type, text, cell, _ = re.split(" {2,}", line)
         assert p.format_cell(sql_type, bytes.fromhex(cell)).rstrip() == text.replace("1e100", str(10**100))
     assert p.format_cell("numeric", bytes.fromhex("0040ffffffff01")) is None

@@ -128,7 +128,7 @@ export default async function (test, { read }) {
   });
 
   test("cells have the text of PostgreSQL", async () => {
-    for (const line of (await read("cluster/sql/testdata/golden.txt")).trim().split("\n")) {
+    for (const line of (await read("cluster/types/testdata/golden.txt")).trim().split("\n")) {
       const [type, text, cell] = line.split(/ {2,}/);
       equal(sdk.formatCell(type, fromHex(cell)).trimEnd(), text.replace("1e100", `1${"0".repeat(100)}`), type);
     }

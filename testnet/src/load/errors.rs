@@ -34,7 +34,7 @@ pub(crate) enum LoadError {
     Funding(String),
     /// The shared database could not be prepared.
     #[error("cannot prepare the shared database: {0}")]
-    Sql(#[from] pyralog_sql::SqlError),
+    Sql(#[from] pyralog_types::SqlError),
     /// Inserts have failed in their blocks.
     #[error(
         "{sent} transactions are final, but the table has only {rows} rows; stop other clients, or start a new network"

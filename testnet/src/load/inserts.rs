@@ -9,8 +9,8 @@ use pyralog_keys::{AccountIndex, development_key};
 use pyralog_primitives::action::{Action, Key, Name, SqlCommand};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Compute, TimestampMs};
-use pyralog_sql::SqlError;
 use pyralog_sql::shared::{Command, Definition, MemoryDatabase, Metadata, SchemaChanges};
+use pyralog_types::SqlError;
 
 use super::accounts::{Accounts, sign_with_compute};
 use super::targets::Target;

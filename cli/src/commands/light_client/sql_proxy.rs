@@ -24,8 +24,8 @@ use pyralog_session::{Database, ExternalRows, ExternalSchema, ExternalTables, Us
 use pyralog_sql::catalog::{
     Column, ColumnPosition, Name, ObjectId, RowKey, SqlSchema, Table, row_key,
 };
-use pyralog_sql::query::{KeyRange, StorageError};
-use pyralog_sql::{
+use pyralog_types::storage::{KeyRange, StorageError};
+use pyralog_types::{
     ColumnOrder, ColumnType, Datum, cell_text, decode_cell, encode_cell, key_column_text,
     scalar_type, split_key_column,
 };
@@ -224,7 +224,7 @@ impl Remote {
                 .map(|position| &table.columns[usize::from(position.get())])
         };
         let (mut rest, mut texts) = (
-            key.get(pyralog_sql::command::KEY_PREFIX_BYTES..)
+            key.get(pyralog_types::command::KEY_PREFIX_BYTES..)
                 .unwrap_or_default(),
             Vec::new(),
         );

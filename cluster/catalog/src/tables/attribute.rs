@@ -9,7 +9,8 @@ use pyralog_sql::catalog::{
 };
 use pyralog_sql::definition::{index_column_names, typed_default};
 use pyralog_sql::query::{ResultColumn, prepare_view};
-use pyralog_sql::{ColumnType, Datum, Environment, SqlError, SqlType, TypeModifier};
+use pyralog_sql::{Environment, SqlType, TypeModifier};
+use pyralog_types::{ColumnType, Datum, SqlError};
 
 use crate::constant;
 use crate::index::{IndexInfo, indexes, tables};

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{Catalog, ConstraintKind, ObjectId, Relation};
-use pyralog_sql::{Datum, Environment, SqlError};
+use pyralog_types::{Datum, SqlError};
 
 use super::extension::external_objects;
 use super::namespace::{INFORMATION_SCHEMA, schema_id, system_schema_access};

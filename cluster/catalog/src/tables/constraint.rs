@@ -8,7 +8,8 @@ use pyralog_sql::catalog::{
     ReferentialAction, Table,
 };
 use pyralog_sql::definition::expression_columns;
-use pyralog_sql::{ColumnType, Datum, Environment, SqlError, SqlType};
+use pyralog_sql::{Environment, SqlType};
+use pyralog_types::{ColumnType, Datum, SqlError};
 
 use crate::constant;
 use crate::index::{IndexInfo, index_of, indexes, tables};

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, ConstraintKind, Generation, IndexTerm, ObjectId, Relation, Table,
 };
 use pyralog_sql::definition::{expression_columns, view_relations};
-use pyralog_sql::{ColumnType, Datum, Environment, SqlError};
+use pyralog_types::{ColumnType, Datum, SqlError};
 
 use super::attribute::default_text;
 use super::constraint::referenced_index;

@@ -2,8 +2,9 @@
 //!
 //! PostgreSQL's tools know such objects as parts of an extension, so `pg_dump` leaves them out.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{Catalog, ObjectId, SqlSchema};
-use pyralog_sql::{Datum, Environment, SqlError};
+use pyralog_types::{Datum, SqlError};
 
 use crate::value::{Row, Template, id, name, text};
 

@@ -1,7 +1,8 @@
 //! `pg_namespace`: schemas.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{Catalog, ObjectId};
-use pyralog_sql::{Datum, Environment, SqlError};
+use pyralog_types::{Datum, SqlError};
 
 use super::role::{access_list, owner};
 use crate::value::{Row, Template, array, id, name, text};

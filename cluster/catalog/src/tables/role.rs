@@ -1,7 +1,8 @@
 //! `pg_authid` and other relations about roles, and privileges in the form of `aclitem`.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
-use pyralog_sql::{Datum, Environment, SqlError};
+use pyralog_types::{Datum, SqlError};
 
 use crate::value::{Row, Template, array, id, name, oid, text};
 

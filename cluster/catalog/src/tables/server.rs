@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::ObjectId;
-use pyralog_sql::{Datum, Environment, Interval, SqlError, TimeZone};
+use pyralog_types::{Datum, Interval, SqlError, TimeZone};
 
 use super::role::{access_list, owner};
 use crate::constant;

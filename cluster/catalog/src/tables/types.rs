@@ -1,7 +1,8 @@
 //! `pg_type`, `pg_enum`, `pg_sequence` and `pg_rewrite`.
 
+use pyralog_sql::Environment;
 use pyralog_sql::catalog::{ObjectId, Relation};
-use pyralog_sql::{Datum, Environment, SqlError};
+use pyralog_types::{Datum, SqlError};
 
 use super::role::{access_list, owner};
 use crate::functions::find_function;

@@ -6,7 +6,7 @@
 use bytes::{BufMut as _, BytesMut};
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::data::{FieldDescription, RowDescription};
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 use tokio::time::Instant;
 
 use super::{Connection, supervise};

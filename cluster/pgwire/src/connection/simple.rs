@@ -5,7 +5,6 @@
 
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::response::EmptyQueryResponse;
-use pyralog_sql::find_parameter;
 
 use super::rows::ResultColumns;
 use super::{Connection, supervise};
@@ -41,7 +40,7 @@ impl<S: Session> Connection<'_, S> {
                 // Its type cannot be determined.
                 Err(error) => error.code() == "42P18",
             };
-            if has_parameters && let Some((name, position)) = find_parameter(query) {
+            if has_parameters && let Some((name, position)) = self.session.find_parameter(query) {
                 let error = SqlError::new("42P02", format!("there is no parameter {name}"));
                 return Err(error.with_position(position).into());
             }

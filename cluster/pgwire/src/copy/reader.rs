@@ -4,7 +4,7 @@
 //! a time.
 
 use bytes::{Buf as _, BytesMut};
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 
 use super::fields::{CsvFields, Field, TextFields};
 use super::{BINARY_SIGNATURE, CopyFormat};

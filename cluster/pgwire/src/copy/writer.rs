@@ -1,7 +1,7 @@
 //! Rows of `COPY … TO STDOUT` in the formats `text` and `csv`.
 
 use bytes::{BufMut as _, BytesMut};
-use pyralog_sql::{Datum, TimeZone};
+use pyralog_types::{Datum, TimeZone};
 
 use super::{BINARY_SIGNATURE, CopyFormat, CsvFormat, TextFormat};
 use crate::error::SqlError;

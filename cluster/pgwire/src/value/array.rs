@@ -7,7 +7,7 @@
 //! ```
 
 use bytes::{BufMut, BytesMut};
-use pyralog_sql::{Array, Datum, Dimension};
+use pyralog_types::{Array, Datum, Dimension};
 
 use super::encode::{TooLong, write_binary};
 use super::{Reader, decode_binary};

@@ -1,6 +1,8 @@
 //! Values from clients: parameters and rows of `COPY`.
 
-use pyralog_sql::{ColumnType, Date, Datum, InputError, Interval, Time, TimeZone, Timestamp, Uuid};
+use pyralog_types::{
+    ColumnType, Date, Datum, InputError, Interval, Time, TimeZone, Timestamp, Uuid,
+};
 
 use super::{EPOCH_DAY, EPOCH_MICROS, Reader, array, numeric};
 use crate::error::SqlError;

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use bytes::{BufMut, BytesMut};
-use pyralog_sql::{Datum, Text, TimeZone};
+use pyralog_types::{Datum, Text, TimeZone};
 
 use super::{EPOCH_DAY, EPOCH_MICROS, array, numeric};
 use crate::type_info::TypeInfo;

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::iter::repeat_n;
 
 use bytes::{BufMut, BytesMut};
-use pyralog_sql::{InputError, NUMERIC_SCALE_MAX, Numeric};
+use pyralog_types::{InputError, NUMERIC_SCALE_MAX, Numeric};
 
 use super::Reader;
 

@@ -27,7 +27,7 @@ use pyralog_pgwire::{
     Backend, CopyFormat, CsvFormat, Interrupt, Oid, ScramVerifier, Session, SqlError, TextFormat,
     TypeInfo,
 };
-use pyralog_sql::{ColumnType, Datum, ElementType};
+use pyralog_types::{ColumnType, Datum, ElementType};
 
 pub(crate) type Row = Vec<Datum>;
 
@@ -308,6 +308,11 @@ impl Session for TestSession {
     type Syntax = String;
     type Statement = Statement;
     type Cursor = Cursor;
+
+    fn find_parameter(&self, sql: &str) -> Option<(String, usize)> {
+        let position = sql.chars().position(|character| character == '$')?;
+        Some(("$1".to_owned(), position + 1))
+    }
 
     fn parse(&mut self, sql: &str) -> Result<Vec<String>, SqlError> {
         let statements = sql.split(';').map(str::trim).filter(|sql| !sql.is_empty());

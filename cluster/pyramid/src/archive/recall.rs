@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use pyralog_kv::{Durability, ReadError, ScanKind, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex};
-use pyralog_sql::command::{Command, ErasedContent};
+use pyralog_types::command::{Command, ErasedContent};
 use tokio::task::block_in_place;
 
 use super::ArchiveGuard;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pyralog_kv::RowError;
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_records::{Operation, RecordSalts, Schema};
-use pyralog_sql::command::TableId;
+use pyralog_types::command::TableId;
 
 use super::report::ErasedRows;
 use crate::erasure::{ColumnErasure, Erasure, field_columns};

@@ -6,10 +6,10 @@ use pyralog_kv::{Durability, Options};
 use pyralog_primitives::codec::{Bytes, List, Version};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Column, Schema, SecretSeed, TransactionNumber, push_value};
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, SessionId, TableId, Write,
 };
-use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder};
 
 use super::AuditProblem;
 use crate::erasure::{ColumnErasure, ErasedColumns, Erasure, erase_columns};

@@ -16,8 +16,8 @@ use pyralog_pyramid::{
 use pyralog_records::{
     Anchor, LatestRecords, Operation, ProvedRow, ProvedValue, RowProof, RowProofError,
 };
-use pyralog_sql::cell_text;
-use pyralog_sql::command::ErasedContent;
+use pyralog_types::cell_text;
+use pyralog_types::command::ErasedContent;
 
 use crate::chain::Chain;
 use crate::table::{Model, commit};

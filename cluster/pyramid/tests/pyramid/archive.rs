@@ -11,8 +11,8 @@ use pyralog_kv::{Options, ReadError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{ArchivingError, Change, PartitionId, ProofScope, Pyramid};
-use pyralog_sql::command::{Command, ErasedContent};
-use pyralog_sql::query::{Direction, History as _, KeyRange, RowVersion};
+use pyralog_types::command::{Command, ErasedContent};
+use pyralog_types::storage::{Direction, History as _, KeyRange, RowVersion};
 use tempfile::TempDir;
 
 use crate::chain::Chain;

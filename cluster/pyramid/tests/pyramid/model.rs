@@ -7,7 +7,7 @@ use pyralog_kv::Options;
 use pyralog_primitives::LeafCount;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_pyramid::{CommitError, Pyramid};
-use pyralog_sql::command::ErasedContent;
+use pyralog_types::command::ErasedContent;
 
 use crate::table::{Model, commit};
 

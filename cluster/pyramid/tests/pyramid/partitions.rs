@@ -4,7 +4,7 @@ use pyralog_kv::Options;
 use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_pyramid::{CommitError, PartitionId, Pyramid, Rejection, SnapshotError};
-use pyralog_sql::command::{Command, CommandNumber, InvalidCommand, Write};
+use pyralog_types::command::{Command, CommandNumber, InvalidCommand, Write};
 
 use crate::table::{Model, commit};
 

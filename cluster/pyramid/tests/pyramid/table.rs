@@ -15,12 +15,12 @@ use pyralog_pyramid::{
     StoredRow, insert_schema,
 };
 use pyralog_records::{Column, Operation, Schema, SecretSeed, TransactionNumber, push_value};
-use pyralog_sql::command::{
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, Condition, Conflict, ErasedContent, IndexWrite, Key, NewRow,
     ReadVersion, SessionId, Write,
 };
-use pyralog_sql::query::{Direction, History, KeyRange, StoredRow as SqlRow};
-use pyralog_sql::{ColumnOrder, Datum, IndexId, KeyBuilder, Text, prefix_end};
+use pyralog_types::storage::{Direction, History, KeyRange, StoredRow as SqlRow};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, Text, prefix_end};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 

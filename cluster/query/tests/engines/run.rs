@@ -8,8 +8,9 @@ use pyralog_primitives::LeafCount;
 use pyralog_query::{Distribution, Failure, Options, QueryEngine, QueryWorkers, Rows};
 use pyralog_sql::catalog::Catalog;
 use pyralog_sql::columnar::{ColumnarQuery, Relation};
+use pyralog_sql::parse_statements;
 use pyralog_sql::query::{Limits, ResultColumn, prepare};
-use pyralog_sql::{SqlError, SqlState, parse_statements};
+use pyralog_types::{SqlError, SqlState};
 
 use crate::database::{Answer, Database};
 

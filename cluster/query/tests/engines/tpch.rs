@@ -9,8 +9,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use pyralog_sql::Datum;
 use pyralog_sql::catalog::{Name, ObjectId};
+use pyralog_types::Datum;
 use serde_json::{Value, json};
 
 use crate::database::Database;

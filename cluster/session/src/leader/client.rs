@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use pyralog_pgwire::Interrupt;
-use pyralog_sql::command::{Command, CommandId};
-use pyralog_sql::{LockStrength, SqlError, SqlState};
+use pyralog_sql::LockStrength;
+use pyralog_types::command::{Command, CommandId};
+use pyralog_types::{SqlError, SqlState};
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet, block_in_place, unconstrained};
 use tokio::time::timeout;

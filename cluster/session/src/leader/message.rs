@@ -4,8 +4,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::LeafIndex;
 use pyralog_pyramid::{LatestBits, SequenceState};
 use pyralog_sql::catalog::ObjectId;
-use pyralog_sql::command::Command;
-use pyralog_sql::{LockStrength, LockWait, SqlError, SqlState};
+use pyralog_sql::{LockStrength, LockWait};
+use pyralog_types::command::Command;
+use pyralog_types::{SqlError, SqlState};
 
 use crate::locks::{LockError, LockMode, LockPosition, LockScope, LockTarget};
 use crate::sequences::SequenceOptions;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use pyralog_pyramid::PartitionSnapshot;
 use pyralog_sql::catalog::ObjectId;
-use pyralog_sql::query::StorageError;
-use pyralog_sql::{SqlError, SqlState};
+use pyralog_types::storage::StorageError;
+use pyralog_types::{SqlError, SqlState};
 use tokio::sync::oneshot;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep_until, timeout};

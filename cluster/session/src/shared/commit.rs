@@ -8,15 +8,16 @@ use pyralog_pgwire::session::Execution;
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Address, Compute, Hash, LeafCount, TransactionId};
+use pyralog_sql::LockStrength;
 use pyralog_sql::catalog::{Name, ObjectId};
-use pyralog_sql::command::Condition;
-use pyralog_sql::query::Storage;
 use pyralog_sql::shared::{
     CatalogCache, Command, CommandContext, Outcome, Read, SchemaChanges, build_commit,
     build_create, execute, table_of,
 };
 use pyralog_sql::write::{LockState, RowLock};
-use pyralog_sql::{Datum, LockStrength, SqlError, SqlState};
+use pyralog_types::command::Condition;
+use pyralog_types::storage::Storage;
+use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 
 use super::{SharedChain, SharedParts, StateRows, Submitted, node_account};

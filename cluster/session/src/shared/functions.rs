@@ -8,10 +8,8 @@ use pyralog_sql::shared::{
     Command, DatabaseReader as _, MemberInfo, RowState, SharedRowProof, Step, list_members,
     read_schema, table_of,
 };
-use pyralog_sql::{
-    Datum, Environment, Session as _, SqlError, SqlState, SqlType, SystemRelation, Text,
-    VirtualRelation,
-};
+use pyralog_sql::{Environment, Session as _, SqlType, SystemRelation, VirtualRelation};
+use pyralog_types::{Datum, SqlError, SqlState, Text};
 
 use super::SharedParts;
 use super::commit::no_key;

@@ -8,10 +8,10 @@ use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_sql::catalog::Catalog;
-use pyralog_sql::query::{
+use pyralog_sql::shared::{DatabaseReader, Metadata, ReaderSecret, SharedStorage};
+use pyralog_types::storage::{
     Direction, History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
-use pyralog_sql::shared::{DatabaseReader, Metadata, ReaderSecret, SharedStorage};
 
 use super::{ChainView, SharedChain};
 

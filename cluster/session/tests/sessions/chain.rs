@@ -12,9 +12,9 @@ use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Compute, GenesisHash, Hash, Height, SecretKey, TimestampMs};
 use pyralog_session::{ChainView, SharedChain, Submitted};
-use pyralog_sql::SqlError;
-use pyralog_sql::query::StorageError;
 use pyralog_sql::shared::MemoryDatabase;
+use pyralog_types::SqlError;
+use pyralog_types::storage::StorageError;
 
 use crate::{Server, rows};
 

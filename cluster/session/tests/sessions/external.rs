@@ -10,8 +10,9 @@ use pyralog_sql::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Deferral, Name, ObjectId, RowKey,
     SqlSchema, Table,
 };
-use pyralog_sql::query::{KeyRange, MemoryStorage, Storage as _, StorageError};
-use pyralog_sql::{ColumnType, Datum, Text};
+use pyralog_sql::query::MemoryStorage;
+use pyralog_types::storage::{KeyRange, Storage as _, StorageError};
+use pyralog_types::{ColumnType, Datum, Text};
 
 use crate::{Server, failure, rows};
 

@@ -8,10 +8,10 @@
 //! The key of the row is a part of an entry unless the columns alone must be unique. Each entry
 //! leads to the key of its row in any case.
 
+use pyralog_types::command::KEY_PREFIX_BYTES;
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder};
+
 use super::table::{Index, RowKey, Table};
-use crate::command::KEY_PREFIX_BYTES;
-use crate::datum::Datum;
-use crate::key::{ColumnOrder, IndexId, KeyBuilder};
 
 /// Returns the prefix of the keys of all rows of a table.
 pub fn row_prefix(table: &Table) -> KeyBuilder {

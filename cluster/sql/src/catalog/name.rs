@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
-use crate::character::Text;
+use pyralog_types::Text;
 
 /// Maximum length of a name, as in PostgreSQL.
 const NAME_BYTES_MAX: usize = 63;

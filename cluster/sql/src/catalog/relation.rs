@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, EnumType};
+
 use super::name::{Name, ObjectId};
 use super::search_path::SearchPath;
 use super::table::{ColumnPosition, Table};
-use crate::column_type::ColumnType;
-use crate::enumeration::EnumType;
 
 /// Schema: a namespace for relations and types.
 #[derive(Clone, Debug, PartialEq, Eq)]

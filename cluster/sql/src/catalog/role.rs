@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use pyralog_types::Timestamp;
+
 use super::Catalog;
 use super::name::{Name, ObjectId};
-use crate::datetime::Timestamp;
 
 /// User, or group of users.
 #[derive(Clone, Debug, PartialEq, Eq)]

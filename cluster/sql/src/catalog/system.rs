@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use pyralog_types::{Datum, SqlError};
+
 use super::Catalog;
 use super::name::ObjectId;
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 
 /// Rows of a system relation. A column by which they are looked up gets an index.
 #[derive(Debug)]

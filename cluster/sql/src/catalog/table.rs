@@ -1,9 +1,8 @@
 //! Tables with their columns, indexes and constraints.
 
+use pyralog_types::{ColumnOrder, ColumnType, Datum};
+
 use super::name::{Name, ObjectId};
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
-use crate::key::ColumnOrder;
 
 /// Position of a column in its table and in stored rows, from 0. `attnum` is one more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

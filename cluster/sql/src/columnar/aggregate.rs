@@ -3,19 +3,17 @@
 //! Functions whose results the columnar engine does not know are composed: `avg` is the sum divided by
 //! the count, by the code of the row engine.
 
+use pyralog_types::{ColumnType, Datum, Numeric, SqlError};
+
 use super::kind::{DECIMAL_DIGITS_MAX, Kind};
 use super::lower::{Lowered, Lowering, has_outer, has_subquery, to_relation};
 use super::row_expression::RowExpression;
 use super::scalar::{Operation, Scalar, case};
 use super::{AggregateFunction, Relation, SortColumn, Step, Unsupported};
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::expression::{
     Aggregate, Call, CallTypes, Comparison, Expression, Function, internal, number,
 };
-use crate::numeric::{Numeric, Repr};
 use crate::query::plan::AggregateStep;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Quotient of a sum and a count.
@@ -28,15 +26,14 @@ pub(super) const MEAN: Function = internal("mean", true, |_, arguments| {
 /// Sum with a smaller scale, which is that of the values.
 pub(super) const RESCALE: Function = internal("rescale", true, |_, arguments| {
     let overflow = || SqlError::out_of_range("numeric");
-    let (Datum::Numeric(Numeric(Repr::Small { unscaled, scale })), Datum::Int4(wanted)) =
-        (&arguments[0], &arguments[1])
-    else {
+    let (Datum::Numeric(sum), Datum::Int4(wanted)) = (&arguments[0], &arguments[1]) else {
         return Err(overflow());
     };
+    let (unscaled, scale) = sum.unscaled().ok_or_else(overflow)?;
     let wanted = u16::try_from(*wanted).map_err(|_| overflow())?;
     let excess = scale.checked_sub(wanted).ok_or_else(overflow)?;
     let unit = 10_i128.checked_pow(excess.into()).ok_or_else(overflow)?;
-    let rescaled = Numeric::new(unscaled.get() / unit, wanted);
+    let rescaled = Numeric::new(unscaled / unit, wanted);
     Ok(Datum::Numeric(rescaled.map_err(|_| overflow())?))
 });
 

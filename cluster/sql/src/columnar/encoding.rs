@@ -11,6 +11,8 @@
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_types::storage::{Direction, KeyRange};
+use pyralog_types::{Array, ColumnType, Datum, Dimension, decode_cell, encode_cell};
 
 use super::aggregate::{MEAN, RESCALE};
 use super::{
@@ -21,9 +23,8 @@ use crate::catalog::{Catalog, ObjectId, Table};
 use crate::expression::{
     Call, CallTypes, Comparison, Expression, Function, Operator, Quantified, find_function,
 };
-use crate::query::{Direction, KeyRange};
 use crate::stack::with_step;
-use crate::{Array, ColumnType, Datum, Dimension, SqlType, TypeModifier, decode_cell, encode_cell};
+use crate::{SqlType, TypeModifier};
 
 /// First bytes of an encoding. Another release may compute other results, so it rejects the plan.
 const RELEASE: &str = env!("CARGO_PKG_VERSION");
@@ -367,7 +368,7 @@ fn cell_type(value: &Datum) -> Option<ColumnType> {
         Kind::Int8 => ColumnType::Int8,
         Kind::Decimal { .. } => ColumnType::Numeric(None),
         Kind::Text => ColumnType::Text,
-        Kind::Char(_) => ColumnType::Char(crate::CharacterLimit::new(1)?),
+        Kind::Char(_) => ColumnType::Char(pyralog_types::CharacterLimit::new(1)?),
         Kind::Date => ColumnType::Date,
         Kind::Time => ColumnType::Time(None),
         Kind::Timestamp => ColumnType::Timestamp(None),

@@ -1,8 +1,7 @@
 //! Types of columns.
 
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
-use crate::numeric::{Numeric, Repr};
+use pyralog_types::{ColumnType, Datum};
+
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Maximum number of digits of a decimal.
@@ -44,7 +43,7 @@ pub enum Kind {
     Uuid,
     /// `bytea`
     Bytea,
-    /// Other values, as their [cells](crate::encode_cell).
+    /// Other values, as their [cells](pyralog_types::encode_cell).
     Cell(ColumnType),
 }
 
@@ -90,9 +89,9 @@ impl Kind {
             Datum::Int2(_) => Self::Int2,
             Datum::Int4(_) => Self::Int4,
             Datum::Int8(_) => Self::Int8,
-            Datum::Numeric(Numeric(Repr::Small { unscaled, scale })) => {
-                let scale = u8::try_from(*scale).ok()?;
-                let digits = unscaled.get().unsigned_abs().checked_ilog10().unwrap_or(0) + 1;
+            Datum::Numeric(number) if let Some((unscaled, scale)) = number.unscaled() => {
+                let scale = u8::try_from(scale).ok()?;
+                let digits = unscaled.unsigned_abs().checked_ilog10().unwrap_or(0) + 1;
                 let precision = u8::try_from(digits).ok()?.max(scale);
                 if precision > DECIMAL_DIGITS_MAX {
                     return None;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use pyralog_types::Datum;
+
 use super::join::{JoinSides, join};
 use super::kind::Kind;
 use super::scalar::{Operation, Scalar};
 use super::{JoinKind, Relation, SortColumn, Step, TableScan, Unsupported};
-use crate::datum::Datum;
 use crate::expression::{Comparison, Expression, Operator, Subquery, SubqueryKind};
 use crate::query::plan::{Distinct, Limit, Project, RowVersions, Scan, SetOperator, Sort};
 use crate::query::{Plan, SetOperation, key_ranges};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
+
 use super::lower::Lowering;
 use super::{Relation, Step};
-use crate::datum::Datum;
 use crate::expression::{Evaluator, Expression, Volatility};
 use crate::query::{Limits, Plan, Portal, Prepared, Run, bind_unoptimized};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::stack::with_step;
 use crate::syntax::{Node, Syntax};

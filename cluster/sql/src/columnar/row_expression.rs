@@ -2,16 +2,16 @@
 
 use std::sync::{Arc, LazyLock};
 
+use pyralog_types::storage::EmptyStorage;
+use pyralog_types::{Datum, SqlError, Timestamp};
+
 use super::Unsupported;
 use super::kind::Kind;
 use super::scalar::{Operation, Scalar};
 use crate::catalog::{Catalog, SearchPath};
-use crate::datetime::Timestamp;
-use crate::datum::Datum;
 use crate::expression::{Evaluator, Expression};
-use crate::query::{EmptyStorage, Limits, Run, measure_expression};
+use crate::query::{Limits, Run, measure_expression};
 use crate::session::{Environment, NoSystemRelations, Session};
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
 
 /// Immutable expression over arguments.
@@ -156,7 +156,7 @@ fn common_kind<'e>(
             Some(common) => match common.union(&kind) {
                 Some(kind) => kind,
                 None if is_numeric(&common) && is_numeric(&kind) => {
-                    Kind::Cell(crate::ColumnType::Numeric(None))
+                    Kind::Cell(pyralog_types::ColumnType::Numeric(None))
                 }
                 None => return None,
             },
@@ -168,6 +168,6 @@ fn common_kind<'e>(
 fn is_numeric(kind: &Kind) -> bool {
     matches!(
         kind,
-        Kind::Decimal { .. } | Kind::Cell(crate::ColumnType::Numeric(_))
+        Kind::Decimal { .. } | Kind::Cell(pyralog_types::ColumnType::Numeric(_))
     )
 }

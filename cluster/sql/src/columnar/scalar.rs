@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, Datum};
+
 use super::Unsupported;
 use super::kind::{DECIMAL_DIGITS_MAX, Kind};
 use super::row_expression::RowExpression;
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::expression::{Call, Comparison, Expression, Operator};
 
 /// Maximum number of elements of an `IN` list that becomes a chain of comparisons. Too low: short
@@ -203,7 +203,7 @@ fn compare(comparison: Comparison, mut operands: [Scalar; 2]) -> Option<Scalar> 
             continue;
         }
         let day = i32::try_from(time.get() / DAY_MICROS).ok();
-        let Some(day) = day.and_then(crate::datetime::Date::new) else {
+        let Some(day) = day.and_then(pyralog_types::Date::new) else {
             continue;
         };
         let date = (**date).clone();

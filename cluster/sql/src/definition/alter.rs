@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::change::{Change, unknown_relation};
 use super::default::uses_sequence;
 use super::drop::Dependents;
 use super::text::rename_column;
-use crate::SqlState;
 use crate::catalog::{
     ColumnPosition, ConstraintKind, Deferral, Generation, IndexTerm, Name, ObjectId, Relation,
     RowKey, Table,
 };
-use crate::datum::Datum;
 use crate::query::Run;
-use crate::sql_error::SqlError;
 use crate::syntax::{
     AlterTable, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax, ObjectKind,
     TableChange,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, SqlError, SqlState};
 use sqlparser::ast::{DataType, Expr};
 
 use super::alter::unknown_column;
@@ -9,11 +10,8 @@ use super::change::Change;
 use super::column::has_subquery;
 use super::constraint::check_reference_types;
 use super::text::{expression_text, typed_default};
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, ConstraintKind, Generation, Name, ObjectId, Relation, Table};
-use crate::column_type::ColumnType;
 use crate::query::{AssignmentTarget, bind_expression};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::syntax::{ColumnChange, SequenceOptions, parse_expression};
 
@@ -216,8 +214,8 @@ impl Change<'_> {
         }
         let is_stored = using.is_none() && is_wider(&old_type, &new_type);
         let old_rules = self.old_rules(&Arc::new(old.clone()))?;
-        if let Some(missing) =
-            (!table.columns[index].missing.is_null() && !is_stored).then_some(crate::Datum::Null)
+        if let Some(missing) = (!table.columns[index].missing.is_null() && !is_stored)
+            .then_some(pyralog_types::Datum::Null)
         {
             // All rows get a value of their own.
             table.columns[index].missing = missing;

@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{
+    ColumnType, Datum, ElementType, EnumLabel, EnumType, SqlError, SqlState, Text,
+};
+
 use super::change::Change;
 use super::create::label_error;
 use super::text::quoted_text;
-use crate::SqlState;
 use crate::catalog::{ObjectName, Table, UserType};
-use crate::character::Text;
-use crate::column_type::{ColumnType, ElementType};
-use crate::datum::Datum;
-use crate::enumeration::{EnumLabel, EnumType};
 use crate::expression::Expression;
-use crate::sql_error::SqlError;
 use crate::syntax::{AlterType, LabelPosition, ObjectKind};
 use crate::write::bind_rule;
 
@@ -20,7 +18,7 @@ use crate::write::bind_rule;
 const POSITION_STEP: u32 = 1 << 16;
 
 fn new_text(label: &str) -> Result<Text, SqlError> {
-    Text::new(label).map_err(|_| crate::InputError::Nul.into())
+    Text::new(label).map_err(|_| pyralog_types::InputError::Nul.into())
 }
 
 fn unknown_label(label: &str) -> SqlError {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::encoding::StoredDefinition;
 use super::rows::{RowId, RowKind, ensure_schema, write_definition};
-use crate::SqlState;
 use crate::catalog::{
     Access, Catalog, CatalogError, ColumnPosition, Name, ObjectId, ObjectName, Privileges,
     Relation, Role, SearchPath, SqlSchema, Table, UserType,
 };
 use crate::query::Limits;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::write::{OnCommit, WriteSet, table_schema};
 
 /// Change of the catalogue. It becomes visible to later statements by [`Change::finish`].

@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, ElementType, SqlError, SqlState};
 use sqlparser::ast::{DataType, Expr};
 
 use super::change::Change;
 use super::name::relation_name;
 use super::text::{default_text, expression_text};
-use crate::SqlState;
 use crate::catalog::{Column, ColumnPosition, Generation, Name, Table};
-use crate::column_type::{ColumnType, ElementType};
 use crate::expression::Expression;
-use crate::position::type_span;
+use crate::position::{Locate as _, type_span};
 use crate::query::BoundExpression;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeName, parse_type_name};
 use crate::syntax::{ColumnSyntax, GenerationSyntax, SequenceOptions};
 use crate::write::bind_rule;

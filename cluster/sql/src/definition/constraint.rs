@@ -1,17 +1,17 @@
 //! Constraints and indexes of tables.
 
+use pyralog_types::{ColumnOrder, SqlError, SqlState};
+
 use super::change::{Change, unknown_relation};
 use super::column::has_subquery;
 use super::name::{constraint_name, index_column_names, relation_name};
 use super::text::{column_names, expression_text};
-use crate::SqlState;
 use crate::catalog::{
     ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Index, IndexColumn,
     IndexTerm, Name, ObjectId, Privileges, Relation, RowKey, Table,
 };
-use crate::key::ColumnOrder;
+use crate::position::Locate as _;
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::syntax::{
     ConstraintRule, ConstraintSyntax, CreateIndex, ReferenceSyntax, parse_expression,

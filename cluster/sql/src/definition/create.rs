@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{EnumError, EnumType, SqlError, SqlState, Text};
+
 use super::change::{Change, unknown_relation};
 use super::name::index_column_names;
 use super::view::{expand_wildcards, name_schemas};
-use crate::SqlState;
 use crate::catalog::{
     Column, ColumnPosition, Generation, Index, IndexTerm, Name, ObjectId, ObjectName, Privileges,
     Relation, SearchPath, SqlSchema, Table, UserType, View,
 };
-use crate::character::Text;
-use crate::enumeration::{EnumError, EnumType};
 use crate::privilege::forbidden;
 use crate::query::{Run, prepare_query, prepare_view, query_text};
-use crate::sql_error::SqlError;
 use crate::syntax::{
     ConstraintRule, CreateIndex, CreateTable, CreateTableAs, CreateView, GenerationSyntax,
     LikeClause, RoleSpec, SequenceOptions, TableItem, parse_expression,
@@ -470,7 +468,7 @@ impl Change<'_> {
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
         }
         let labels = labels.iter().map(|label| {
-            Text::new(label.as_str()).map_err(|_| SqlError::from(crate::InputError::Nul))
+            Text::new(label.as_str()).map_err(|_| SqlError::from(pyralog_types::InputError::Nul))
         });
         let labels = labels.collect::<Result<Vec<_>, _>>()?;
         let definition = EnumType::new(name.name.as_text().clone(), labels)

@@ -2,11 +2,11 @@
 //!
 //! They are stored as text, with the schema of the sequence unless it is that of the table.
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::change::Change;
-use crate::SqlState;
 use crate::catalog::{Catalog, Column, Name, ObjectId, Relation, SearchPath, Sequence, Table};
 use crate::expression::{parse_object_name, quote_identifier};
-use crate::sql_error::SqlError;
 
 /// Finds the sequence of a default such as `nextval('orders_id_seq'::regclass)`.
 fn find_sequence(default: &str, path: &SearchPath, catalog: &Catalog) -> Option<ObjectId> {

@@ -5,17 +5,15 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
+
 use super::change::Change;
 use super::default::uses_sequence;
 use super::text::column_names;
-use crate::SqlState;
 use crate::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Generation, IndexTerm, Name, ObjectId,
     ObjectName, Relation, RowKey, Table, View,
 };
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::syntax::{Drop, ObjectKind, parse_expression};
 use crate::write::find_parent_key;

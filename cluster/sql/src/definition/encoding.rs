@@ -9,22 +9,18 @@ mod role;
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_types::{
+    ColumnOrder, ColumnType, Datum, ElementType, EnumLabel, EnumType, SqlError, SqlState, Text,
+    decode_cell, encode_cell,
+};
 
 pub(crate) use self::past::{PastColumn, PastTable};
 use self::role::{StoredAccess, StoredRole};
-use crate::SqlState;
 use crate::catalog::{
     Catalog, Column, ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation,
     Index, IndexColumn, IndexTerm, Name, ObjectId, ReferentialAction, Relation, RowKey, SearchPath,
     Sequence, SqlSchema, Table, UserType, View,
 };
-use crate::cell::{decode_cell, encode_cell};
-use crate::character::Text;
-use crate::column_type::{ColumnType, ElementType};
-use crate::datum::Datum;
-use crate::enumeration::{EnumLabel, EnumType};
-use crate::key::ColumnOrder;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeName, parse_type_name};
 
 /// Definition of an object.
@@ -567,7 +563,7 @@ impl StoredRule {
 mod tests {
     use super::*;
     use crate::catalog::{Access, Grant, Membership, PasswordVerifier, Privileges, Rights, Role};
-    use crate::datetime::Timestamp;
+    use pyralog_types::Timestamp;
 
     /// Databases contain these bytes, so they must never change.
     #[test]

@@ -1,13 +1,13 @@
 //! `GRANT` and `REVOKE` of privileges, and owners of objects.
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::change::{Change, unknown_relation};
 use super::drop::Dependents;
-use crate::SqlState;
 use crate::catalog::{
     Access, Catalog, Grant, ObjectClass, ObjectId, ObjectName, Privileges, Relation, Rights,
 };
 use crate::privilege::{denied, forbidden};
-use crate::sql_error::SqlError;
 use crate::syntax::{GrantTarget, ObjectKind, PrivilegeList, RoleSpec};
 
 /// Kind and options of a statement about privileges.

@@ -1,12 +1,11 @@
 //! `CREATE ROLE`, `ALTER ROLE`, `DROP ROLE`, and members of roles.
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::change::Change;
 use super::privilege::GrantMode;
-use crate::SqlState;
 use crate::catalog::{Membership, Name, ObjectId, PasswordVerifier, Role, RoleAttribute};
-use crate::datum::Datum;
 use crate::privilege::forbidden;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::syntax::{RoleChange, RoleOption, RoleSpec, RoleStatement, reserved};
 

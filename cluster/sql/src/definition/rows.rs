@@ -11,15 +11,12 @@ use std::sync::Arc;
 
 use pyralog_primitives::{Hash, LeafCount};
 use pyralog_records::{Column, ColumnValues, Schema, SchemaHash};
+use pyralog_types::command::TableId;
+use pyralog_types::storage::{Direction, KeyRange, Storage};
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, SqlError, SqlState, prefix_end};
 
 use super::encoding::{StoredDefinition, corrupt};
-use crate::SqlState;
 use crate::catalog::{Catalog, ColumnPosition, ObjectId};
-use crate::command::TableId;
-use crate::datum::Datum;
-use crate::key::{ColumnOrder, IndexId, KeyBuilder, prefix_end};
-use crate::query::{Direction, KeyRange, Storage};
-use crate::sql_error::SqlError;
 use crate::write::{Origin, WriteSet, encode_row};
 
 /// Number of the table of definitions.

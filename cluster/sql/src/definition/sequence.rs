@@ -1,10 +1,9 @@
 //! Sequences: `CREATE SEQUENCE`, `ALTER SEQUENCE`, and those of serial and identity columns.
 
+use pyralog_types::{ColumnType, SqlError, SqlState};
+
 use super::change::{Change, unknown_relation};
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, Name, ObjectId, ObjectName, Relation, Sequence};
-use crate::column_type::ColumnType;
-use crate::sql_error::SqlError;
 use crate::syntax::{AlterSequence, Choice, SequenceOptions};
 
 /// Returns the smallest and largest number of a type.

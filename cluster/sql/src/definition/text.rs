@@ -3,17 +3,15 @@
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 
+use pyralog_types::{ColumnType, Datum, SqlError};
 use sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, UnaryOperator,
     Value, visit_expressions_mut,
 };
 
 use crate::catalog::{Catalog, Column, Name, SearchPath};
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::expression::Expression;
 use crate::expression::bind::identifier;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::syntax::parse_expression;
 

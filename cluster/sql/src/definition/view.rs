@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
 use sqlparser::ast::{
     Expr, GroupByExpr, Ident, JoinConstraint, JoinOperator, ObjectName as AstName, Query, Select,
     SelectItem, SelectItemQualifiedWildcardKind, SetExpr, Table as AstTable, TableAlias,
@@ -16,7 +17,6 @@ use crate::expression::bind::identifier;
 use crate::expression::parse_object_name;
 use crate::query::{history_table_mut, prepare_query, prepare_view, query_text};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::syntax::{parse_query, to_name};
 
 fn quoted(name: &str) -> Ident {

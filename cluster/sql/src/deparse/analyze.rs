@@ -1,5 +1,6 @@
 //! Analysis of expressions: the types of literals, and the conversions of operands.
 
+use pyralog_types::{Datum, SqlError};
 use sqlparser::ast::{
     AccessExpr, BinaryOperator, CaseWhen, Expr, Function, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, OrderByExpr, Subscript, TrimWhereField,
@@ -11,14 +12,12 @@ use super::node::{Call, Cast, Constant, Node, OrderKey, Part, Subquery, Subquery
 use super::print::quoted;
 use super::query::analyze_subquery;
 use crate::catalog::{Catalog, SearchPath};
-use crate::datum::Datum;
 use crate::expression::bind::{ExpressionBinder, identifier, unsupported_syntax};
 use crate::expression::{
     Expression, Pending, TypedExpression, common_type, output_text, parse_text, resolve_operator,
 };
 use crate::query::{Exclusion, split_exclusion};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 type Analyzed = Result<Typed, SqlError>;

@@ -1,5 +1,6 @@
 //! Analysis and printing of queries.
 
+use pyralog_types::SqlError;
 use sqlparser::ast::{
     Distinct, Expr, GroupByExpr, Join as AstJoin, JoinConstraint, JoinOperator, LimitClause,
     ObjectName as AstName, OrderByKind, Query as AstQuery, Select as AstSelect, SelectItem,
@@ -14,7 +15,6 @@ use crate::expression::bind::{
     Clause, Collected, ExpressionBinder, identifier, unsupported_syntax,
 };
 use crate::query::{Context, Level, Scope, output_name};
-use crate::sql_error::SqlError;
 use crate::syntax::to_name;
 
 /// Analyzes a subquery, which may use the columns in the scope of an expression.

@@ -16,6 +16,7 @@ mod subquery;
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{AccessExpr, Expr, Ident, Subscript};
 
 pub(crate) use self::aggregate::{Aggregate, WindowCall, WindowFunction};
@@ -24,13 +25,11 @@ pub(crate) use self::operator::{check_collation, symbol as operator_symbol};
 use super::functions::array;
 use super::signature::Function;
 use super::{Call, CallTypes, CastContext, Expression, TypedExpression};
-use crate::SqlState;
 use crate::catalog::{ObjectId, Privileges, SearchPath};
-use crate::datum::Datum;
+use crate::position::Locate as _;
 use crate::privilege::RelationAccess;
 use crate::query::{PointInTime, Scope, SortKey};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::{Field, SqlType, TypeModifier};
 use crate::stack::with_step;
 

@@ -1,9 +1,9 @@
 //! Conversions between types: which exist, and the common type of several expressions.
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::signature::{CastMode, REGISTRY};
 use super::{Expression, TypedExpression};
-use crate::SqlState;
-use crate::sql_error::SqlError;
 use crate::sql_type::{Category, SqlType, TypeModifier};
 
 /// Reason for a conversion, from the strictest to the most permissive.

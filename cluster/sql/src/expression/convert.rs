@@ -2,16 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{
+    ColumnType, Date, Datum, Interval, Jsonb, Numeric, SqlError, SqlState, Text, Time, TimeZone,
+    Timestamp, without_padding,
+};
+
 use super::signature::{Function, internal};
-use crate::SqlState;
-use crate::character::{Text, without_padding};
-use crate::column_type::ColumnType;
-use crate::datetime::{Date, Interval, Time, TimeZone, Timestamp};
-use crate::datum::Datum;
-use crate::jsonb::Jsonb;
-use crate::numeric::Numeric;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::{Category, SqlType, TypeModifier};
 
 /// Conversion to the type of the result.
@@ -227,11 +224,11 @@ pub(crate) fn parse_text(
 }
 
 fn parse_plain(text: &str) -> Result<Text, SqlError> {
-    Text::new(text).map_err(|_| crate::InputError::Nul.into())
+    Text::new(text).map_err(|_| pyralog_types::InputError::Nul.into())
 }
 
 fn parse_oid(text: &str) -> Result<Datum, SqlError> {
-    let number = crate::integer::parse_integer(text, "oid", i32::MIN.into(), u32::MAX.into())?;
+    let number = pyralog_types::parse_integer(text, "oid", i32::MIN.into(), u32::MAX.into())?;
     Ok(Datum::Int8(number & i64::from(u32::MAX)))
 }
 
@@ -355,7 +352,7 @@ fn convert_time(datum: &Datum, to: &SqlType, zone: &TimeZone) -> Result<Datum, S
         Datum::Timestamptz(time) => zone.to_local(*time).ok_or_else(timestamp_range)?,
         Datum::Interval(interval) => {
             let midnight = Time::new(0).expect("midnight is a time");
-            return Ok(Datum::Time(midnight.add(*interval)));
+            return Ok(Datum::Time(midnight.wrapping_add(*interval)));
         }
         _ => return Err(unknown_conversion(to)),
     };
@@ -497,7 +494,7 @@ fn to_f32(datum: &Datum) -> Result<f32, SqlError> {
         Datum::Int4(number) => return Ok(*number as f32),
         Datum::Numeric(number) => {
             let text = number.to_string();
-            return Ok(crate::float::parse_float4(&text)?);
+            return Ok(pyralog_types::parse_float4(&text)?);
         }
         other => to_f64(other, &SqlType::Float4)?,
     };

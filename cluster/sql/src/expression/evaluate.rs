@@ -2,16 +2,15 @@
 
 use std::ops::Deref;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::signature::Function;
 use super::{
     CallTypes, Comparison, Expression, Operator, Quantified, SetCall, SetRows, Subquery,
     SubqueryKind,
 };
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::query::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Evaluates expressions of one execution of a query.
 #[derive(Clone, Copy)]

@@ -21,14 +21,13 @@ mod text;
 
 use std::collections::BTreeMap;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 pub(crate) use self::quote::is_reserved;
 pub use self::quote::quote_identifier;
 pub(crate) use self::regex::{Flags, RegexCache};
 use super::evaluate::Invocation;
 use super::signature::Evaluate;
-use crate::SqlState;
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Functions = &'static [(&'static str, Evaluate)];
@@ -100,14 +99,14 @@ pub(super) fn is_system_function(name: &str) -> bool {
 /// Returns the error for an argument that the binder should have converted.
 fn unexpected(datum: &Datum) -> SqlError {
     let message = format!("unexpected argument {datum:?}");
-    SqlError::new(SqlState("XX000"), message)
+    SqlError::new(SqlState::INTERNAL, message)
 }
 
 /// Returns an argument of a character type.
 fn text(datum: &Datum) -> Result<&str, SqlError> {
     match datum {
         Datum::Text(text) => Ok(text),
-        Datum::Char(text) => Ok(crate::character::without_padding(text)),
+        Datum::Char(text) => Ok(pyralog_types::without_padding(text)),
         other => Err(unexpected(other)),
     }
 }
@@ -146,7 +145,7 @@ fn bytes(datum: &Datum) -> Result<&[u8], SqlError> {
 
 /// Returns a text as a value. It must not contain the character NUL.
 fn text_datum(text: impl Into<std::sync::Arc<str>>) -> Result<Datum, SqlError> {
-    let text = crate::Text::new(text).map_err(|_| crate::InputError::Nul)?;
+    let text = pyralog_types::Text::new(text).map_err(|_| pyralog_types::InputError::Nul)?;
     Ok(Datum::Text(text))
 }
 

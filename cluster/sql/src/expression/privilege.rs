@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::functions::array;
 use super::system::{argument_id, argument_text, find_relation_id, text};
-use crate::SqlState;
 use crate::catalog::{Catalog, Grant, ObjectClass, ObjectId, Privileges, Rights};
-use crate::datum::Datum;
 use crate::privilege::SECRET_RELATIONS;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Calls `has_…_privilege`. A question about an object that does not exist has the answer NULL, if it
 /// names the object by its id.

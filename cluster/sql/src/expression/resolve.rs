@@ -4,10 +4,10 @@
 //! candidates with the most exact matches, with preferred types, and for *unknown* arguments
 //! with the category that they have in common, where strings win.
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::coerce::{CastContext, can_convert, common_type};
 use super::signature::{REGISTRY, Signature};
-use crate::SqlState;
-use crate::sql_error::SqlError;
 use crate::sql_type::{Category, Field, SqlType};
 
 /// Signature with types for each argument of a call.

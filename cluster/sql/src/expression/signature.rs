@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use pyralog_types::{Datum, SqlError};
+
 use super::convert::{CAST, CUT, FIT};
 use super::evaluate::Invocation;
 use super::functions::array::{ARRAY, DISTINCT, FIELD, GREATEST, LEAST, ROW, SLICE, SUBSCRIPT};
 use super::functions::{self, aggregate::AggregateFunction, set::SetFunction};
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 const SIGNATURES: &str = include_str!("signatures.txt");

@@ -3,13 +3,13 @@
 //! As in PostgreSQL, `1 / 0` is an error even if no row needs it, except in branches that constant
 //! conditions exclude.
 
+use pyralog_types::storage::EmptyStorage;
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::Expression;
 use super::evaluate::Evaluator;
-use crate::SqlState;
-use crate::datum::Datum;
-use crate::query::{EmptyStorage, Run, datum_bytes};
+use crate::query::{Run, datum_bytes};
 use crate::session::{Environment, NoSystemRelations, Session};
-use crate::sql_error::SqlError;
 
 /// Work for folding an expression, and for each of its parts. Too low: constants are computed for each row. Too
 /// high: a short text takes much time and memory before the limits of its statement apply.
@@ -20,7 +20,7 @@ const PART_UNITS: usize = 16;
 struct NoSession;
 
 impl Session for NoSession {
-    fn transaction_time(&self) -> crate::Timestamp {
+    fn transaction_time(&self) -> pyralog_types::Timestamp {
         unreachable!("immutable functions do not use the clock")
     }
 }

@@ -4,15 +4,14 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::convert::new_text;
 use super::functions::{array, quote_identifier};
 use super::privilege;
-use crate::SqlState;
 use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath};
-use crate::datum::Datum;
 use crate::privilege::denied;
 use crate::session::{Environment, unknown_setting};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier, TypeName, parse_type_name};
 
 type Outcome = Result<Datum, SqlError>;
@@ -409,7 +408,7 @@ impl Catalog {
 
     /// Returns the id of a type in `pg_type`.
     pub fn type_id(&self, sql_type: &SqlType) -> Option<ObjectId> {
-        let find = |enum_type: &Arc<crate::EnumType>| {
+        let find = |enum_type: &Arc<pyralog_types::EnumType>| {
             let mut types = self.types();
             types.find(|user_type| *user_type.definition == **enum_type)
         };

@@ -1,8 +1,8 @@
 //! Visits of the parts of an expression.
 
+use pyralog_types::{Datum, SqlError};
+
 use super::{Expression, SubqueryKind, Volatility};
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 
 impl Expression {
     /// Passes each direct part to `visit`. The plan of a subquery is not a part: it sees the row

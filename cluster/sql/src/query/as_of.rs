@@ -7,6 +7,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{
     DataType, Expr, Ident, ObjectNamePart, Query, TableFactor, TimezoneInfo, TypedString, VisitMut,
     VisitorMut,
@@ -16,10 +17,8 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::plan::RowVersions;
-use crate::SqlState;
 use crate::catalog::{Catalog, Name, Table};
 use crate::expression::Expression;
-use crate::sql_error::SqlError;
 
 /// Prefix of an expression that is a version, not a time.
 pub(super) const VERSION: &str = "VERSION";

@@ -11,6 +11,7 @@ mod with;
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 use sqlparser::ast::{
     Expr, Fetch, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query, SetExpr, Value,
 };
@@ -23,14 +24,11 @@ pub(crate) use self::with::CteScope;
 use super::plan::{Limit, Plan, Sort, SortKey, Values};
 use super::prepare::AssignmentTarget;
 use super::scope::{Level, Scope};
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, ObjectId};
-use crate::datum::Datum;
 pub(super) use crate::expression::bind::too_complex;
 use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder, unsupported_syntax};
 use crate::expression::{CastContext, Expression, TypedExpression};
-use crate::position::Part;
-use crate::sql_error::SqlError;
+use crate::position::Locate as _;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Column of the result of a query.
@@ -402,7 +400,7 @@ impl BoundQuery {
             match targets.get(index) {
                 Some(Some(column)) => binder
                     .assign(value, target, column.modifier, &column.name)
-                    .map_err(|error| error.about(Part::Item(index))),
+                    .map_err(|error| error.about(StatementPart::Item(index))),
                 _ => binder.known(value),
             }
         })

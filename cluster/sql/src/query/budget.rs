@@ -4,9 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::SqlState;
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
+use pyralog_types::{Datum, SqlError, SqlState};
 
 /// Memory that all statements and transactions of a server share.
 #[derive(Clone, Debug)]
@@ -265,11 +263,11 @@ pub fn datum_bytes(datum: &Datum) -> usize {
     size_of::<Datum>() + content
 }
 
-fn jsonb_bytes(value: &crate::Jsonb) -> usize {
+fn jsonb_bytes(value: &pyralog_types::Jsonb) -> usize {
     let content = match value {
-        crate::Jsonb::String(text) => text.len(),
-        crate::Jsonb::Array(array) => array.items().iter().map(jsonb_bytes).sum(),
-        crate::Jsonb::Object(object) => {
+        pyralog_types::Jsonb::String(text) => text.len(),
+        pyralog_types::Jsonb::Array(array) => array.items().iter().map(jsonb_bytes).sum(),
+        pyralog_types::Jsonb::Object(object) => {
             let entries = object.entries().iter();
             entries
                 .map(|(key, value)| key.len() + jsonb_bytes(value))
@@ -277,7 +275,7 @@ fn jsonb_bytes(value: &crate::Jsonb) -> usize {
         }
         _ => 0,
     };
-    size_of::<crate::Jsonb>() + content
+    size_of::<pyralog_types::Jsonb>() + content
 }
 
 #[cfg(test)]

@@ -18,14 +18,14 @@ mod window;
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
+
 pub(super) use self::cte::CteRows;
 pub(super) use self::past::Past;
 pub(super) use self::ranges::{Target, key_columns, targets};
 use super::plan::{Filter, Plan, Project, RowVersions, Values};
 use super::run::Run;
-use crate::datum::Datum;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Row of a step.
 pub(crate) type Row = Vec<Datum>;

@@ -13,14 +13,13 @@ mod step;
 
 use std::fmt::Write as _;
 
+use pyralog_types::{Datum, Jsonb, SqlError, SqlState, Text};
+
 pub(crate) use self::step::Explainer;
 use super::plan::{Analyze, Plan, Values};
 use super::run::StepCounts;
-use crate::datum::Datum;
 use crate::expression::{Expression, quote_identifier};
-use crate::sql_error::SqlError;
 use crate::stack::with_step;
-use crate::{Jsonb, SqlState, Text};
 
 /// Maximum length of the output. Too low: large statements cannot be explained. Too high: the
 /// indentation of deep plans takes much memory.

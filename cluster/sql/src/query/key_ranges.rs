@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+use pyralog_types::storage::{Direction, KeyRange};
+
 use super::execute::{Target, targets};
 use super::optimize::access::choose;
 use super::plan::Scan;
 use super::run::Run;
-use super::storage::{Direction, KeyRange};
 use crate::catalog::Table;
 use crate::expression::Expression;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Returns the keys of the rows that can fulfil conditions, and the conditions that remain.
 pub(crate) fn key_ranges(

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 
+use pyralog_types::{Excerpt, SqlError, SqlState};
 use sqlparser::ast::{
     BinaryOperator, Expr, Query, Statement, Value, VisitMut, visit_expressions_mut,
 };
@@ -16,10 +17,7 @@ use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer, Toke
 
 use super::dialect::BoundedDialect;
 use super::tokens::replace_tokens;
-use crate::SqlState;
-use crate::error::Excerpt;
 use crate::position::{Lines, number_tokens};
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
 
 /// Maximum length of a text. Too low: long `INSERT`s are refused. Too high: a statement takes much

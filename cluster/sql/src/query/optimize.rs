@@ -17,10 +17,11 @@ mod prune;
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::bind::too_complex;
 use super::plan::{AggregateStep, Distinct, Filter, Limit, Plan, SetOperation, Sort, With};
 use crate::expression::{Expression, extract_common, replace_nulls, simplify};
-use crate::sql_error::SqlError;
 use crate::stack::{with_depth, with_step};
 
 /// Maximum depth of a plan with its expressions. Too low: long chains of joins and `UNION`s are

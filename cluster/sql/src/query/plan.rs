@@ -5,14 +5,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
 use sqlparser::ast::OrderByOptions;
 
 use super::explain::ExplainOptions;
 use crate::catalog::{Index, Table};
-use crate::datum::Datum;
 use crate::expression::{Aggregate, Expression, SetCall, TypedExpression, WindowCall};
 use crate::session::VirtualRelation;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 mod frame;
@@ -353,7 +352,10 @@ impl SortKey {
                 "could not identify an ordering operator for type {}",
                 value.sql_type
             );
-            return Err(SqlError::new(crate::SqlState::UNDEFINED_FUNCTION, message));
+            return Err(SqlError::new(
+                pyralog_types::SqlState::UNDEFINED_FUNCTION,
+                message,
+            ));
         }
         let is_descending = options.asc == Some(false);
         Ok(Self {

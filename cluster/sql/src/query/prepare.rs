@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{Expr, Query, Statement};
 
 use super::bind::{BoundQuery, Context};
@@ -12,15 +13,13 @@ use super::optimize::{measure, measure_expression, optimize};
 use super::plan::Plan;
 use super::run::Run;
 use super::scope::{Scope, ScopeColumn, ScopeRelation};
-use crate::SqlState;
 use crate::catalog::{Column, ColumnPosition, ObjectId, View};
 use crate::columnar::RowSource;
-use crate::datum::Datum;
 use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder};
 use crate::expression::{Evaluator, Expression, TypedExpression, output_text};
+use crate::position::Locate as _;
 use crate::privilege::{RelationAccess, check_accesses};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_depth;
 

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
 use regex::Regex;
 
 use super::budget::{Budget, Limits, Reservation};
@@ -11,10 +12,8 @@ use super::execute::{CteRows, Cursor, Past, Row};
 use super::plan::{Plan, Scan};
 use crate::catalog::{ObjectId, SystemRows};
 use crate::columnar::RowSource;
-use crate::datum::Datum;
 use crate::expression::{Evaluator, Flags, RegexCache};
 use crate::session::{Environment, VirtualRelation};
-use crate::sql_error::SqlError;
 
 /// Parameters, limits and intermediate results of an execution.
 pub struct Run {

@@ -7,12 +7,11 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState, StatementPart};
+
 use super::bind::CteScope;
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, ObjectId, Table};
 use crate::expression::{Expression, ExpressionBinder, TypedExpression};
-use crate::position::Part;
-use crate::sql_error::SqlError;
 use crate::sql_type::{Field, SqlType};
 
 /// Column in scope.
@@ -91,7 +90,7 @@ fn unknown_column(qualifier: &[String], name: &str) -> SqlError {
     };
     let relation = qualifier.last().map_or("", String::as_str);
     SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-        .about(Part::Column(relation.into(), name.into()))
+        .about(StatementPart::Column(relation.into(), name.into()))
 }
 
 impl ScopeRelation {

@@ -2,17 +2,16 @@
 
 use pyralog_primitives::{Address, LeafCount};
 use pyralog_records::{ColumnValues, push_value};
+use pyralog_types::{SqlError, SqlState};
 
 use super::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
 use super::members::{OWNERS, members, read_key};
 use super::private::{EncryptedValue, ReaderKey};
 use super::schema::unsupported;
 use super::state::{DatabaseReader, table_of};
-use crate::SqlState;
 use crate::catalog::{Catalog, Name, ObjectId};
 use crate::expression::quote_identifier;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::write::{ChangedRow, Segment, WriteSet};
 
 impl Definition {

@@ -19,6 +19,8 @@ use pyralog_primitives::{
     Address, Compute, GenesisHash, Height, LeafCount, LeafIndex, TimestampMs, TransactionId,
 };
 use pyralog_records::ColumnValues;
+use pyralog_types::command::TableId;
+use pyralog_types::{SqlError, SqlState, TimeZone, Timestamp};
 
 use super::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
 use super::members::{OWNERS, Vote, acting_role, is_owner, member_role, owners, read_vote};
@@ -30,15 +32,13 @@ use super::state::{
     load_shared_catalog, read, system_key, table_of,
 };
 use crate::catalog::{Catalog, ColumnPosition, Name, ObjectId, Privileges, SearchPath, Table};
-use crate::command::TableId;
 use crate::definition::{load_catalog, schema_key};
 use crate::query::Run;
 use crate::query::limits::check_depth;
 use crate::session::{Environment, NoSystemRelations, Session};
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
 use crate::write::{Origin, TableRules, WriteSet, Writer, check_deferred};
-use crate::{SqlState, StatementKind, TimeZone, Timestamp, parse_statements, prepare_statement};
+use crate::{StatementKind, parse_statements, prepare_statement};
 
 /// Maximum number of keys that a command changes. Too low: large tables get no new index. Too high: a command
 /// does not fit a block.

@@ -5,14 +5,13 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::{Address, LeafCount};
+use pyralog_types::storage::StorageError;
+use pyralog_types::{SqlError, SqlState};
 
 use super::command::Step;
 use super::private::ReaderKey;
 use super::state::{DatabaseReader, READER_KEYS, VOTES, read, system_key};
-use crate::SqlState;
 use crate::catalog::{Catalog, ObjectId, RoleAttribute};
-use crate::query::StorageError;
-use crate::sql_error::SqlError;
 
 /// Name of the role of the owners.
 pub const OWNERS: &str = "owners";

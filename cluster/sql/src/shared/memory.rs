@@ -10,6 +10,8 @@ use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{
     Address, Compute, Domain, GenesisHash, Hash, Height, TimestampMs, TransactionId,
 };
+use pyralog_types::storage::{Direction, KeyRange, StorageError};
+use pyralog_types::{Datum, SqlError};
 
 use super::build::build_commit;
 use super::command::Command;
@@ -17,10 +19,9 @@ use super::execute::{BlockSession, CatalogCache, CommandContext, Effects, execut
 use super::members::acting_role;
 use super::state::{DatabaseReader, Metadata, SharedStorage, load_shared_catalog};
 use crate::catalog::{Catalog, SearchPath};
-use crate::query::{Direction, KeyRange, Limits, StorageError};
+use crate::query::Limits;
 use crate::session::{Environment, NoSystemRelations};
-use crate::sql_error::SqlError;
-use crate::{Datum, parse_statements, prepare_statement};
+use crate::{parse_statements, prepare_statement};
 
 /// Copy of a shared database in memory. Simulations and load tests build their commands with it.
 ///

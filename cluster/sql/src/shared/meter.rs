@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use pyralog_primitives::Compute;
 use pyralog_primitives::state::VisitRow;
 use pyralog_primitives::write_set::StateValue;
+use pyralog_types::storage::{KeyRange, StorageError};
+use pyralog_types::{SqlError, SqlState};
 
 use super::state::DatabaseReader;
-use crate::SqlState;
-use crate::query::{KeyRange, Limits, StorageError};
-use crate::sql_error::SqlError;
+use crate::query::Limits;
 
 /// Cost of reading a key.
 pub(super) const READ_COST: usize = 1_000;

@@ -11,12 +11,12 @@ use chacha20poly1305::aead::Aead;
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit};
 use pyralog_primitives::{Address, Domain, GenesisHash, Hash, SecretKey};
 use pyralog_records::{ColumnValues, push_value};
+use pyralog_types::decode_cell;
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 use zeroize::Zeroizing;
 
 use super::state::{RowState, encode, table_of};
 use crate::catalog::{Catalog, ColumnPosition};
-use crate::cell::decode_cell;
 
 /// Plaintexts are padded to a multiple of this length. Too low: the length tells numbers apart. Too high:
 /// rows grow.

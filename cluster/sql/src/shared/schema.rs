@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, Datum, SqlError, SqlState, Timestamp};
+
 use super::command::Definition;
 use super::members::{OWNERS, is_owner, members};
+use crate::SqlType;
 use crate::catalog::{
     Catalog, ColumnPosition, ConstraintKind, Generation, IndexTerm, ObjectId, Relation,
     RoleAttribute, Table,
@@ -12,10 +15,8 @@ use crate::definition::expression_columns;
 use crate::expression::convert::parse_text;
 use crate::expression::signature::{Function, Volatility};
 use crate::session::{Environment, Session};
-use crate::sql_error::SqlError;
 use crate::statement::StatementResult;
 use crate::write::WriteSet;
-use crate::{ColumnType, Datum, SqlState, SqlType, Timestamp};
 
 /// Maximum number of roles. Too low: large consortia do not fit. Too high: each command takes longer to find
 /// the privileges of its sender.

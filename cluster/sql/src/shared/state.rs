@@ -15,14 +15,14 @@ use pyralog_primitives::state::VisitRow;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Schema, SchemaHash};
+use pyralog_types::SqlError;
+use pyralog_types::command::TableId;
+use pyralog_types::storage::{KeyRange, Storage, StorageError, StoredRow};
 
 use super::command::SchemaChanges;
 use super::private::{EncryptedValue, ReaderSecret};
 use crate::catalog::{Catalog, ObjectId};
-use crate::command::TableId;
 use crate::definition::{load_catalog, schema_key};
-use crate::query::{KeyRange, Storage, StorageError, StoredRow};
-use crate::sql_error::SqlError;
 
 /// Table with the version of the database after the last change of each table.
 pub(super) const TABLE_VERSIONS: u32 = 8;

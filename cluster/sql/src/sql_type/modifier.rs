@@ -1,8 +1,8 @@
 //! Type modifiers as PostgreSQL encodes them: `atttypmod`.
 
+use pyralog_types::{CharacterLimit, ColumnType, NumericModifier, SecondsPrecision};
+
 use super::SqlType;
-use crate::column_type::ColumnType;
-use crate::modifier::{CharacterLimit, NumericModifier, SecondsPrecision};
 
 /// Length or precision of a type: −1 for none, otherwise as in PostgreSQL. Clients receive it
 /// with each column of a result.
@@ -53,7 +53,7 @@ impl TypeModifier {
     /// Returns the type of a column with this modifier, which applies it to values.
     pub fn to_column_type(self, sql_type: &SqlType) -> Option<ColumnType> {
         if let SqlType::Array(element) = sql_type {
-            let element = crate::ElementType::new(self.to_column_type(element)?)?;
+            let element = pyralog_types::ElementType::new(self.to_column_type(element)?)?;
             return Some(ColumnType::Array(element));
         }
         let length = u32::try_from(self.0 - HEADER_BYTES).ok();

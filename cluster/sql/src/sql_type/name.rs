@@ -1,10 +1,9 @@
 //! Names of types in SQL: `character varying(10)`, `pg_catalog.int4[]`, `"char"`.
 
+use pyralog_types::{CharacterLimit, NumericModifier, SecondsPrecision, SqlError, SqlState};
+
 use super::{SqlType, TypeModifier};
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
-use crate::modifier::{CharacterLimit, NumericModifier, SecondsPrecision};
-use crate::sql_error::SqlError;
 
 /// Type that a name means.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,7 +152,7 @@ fn modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> 
                     format!("length for type {name} cannot exceed 10485760")
                 })
             })?;
-            crate::ColumnType::Varchar(Some(limit))
+            pyralog_types::ColumnType::Varchar(Some(limit))
         }
         (SqlType::Numeric, [precision, scale @ ..]) => {
             let scale = scale.first().copied().unwrap_or(0);
@@ -168,12 +167,12 @@ fn modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> 
                     format!("NUMERIC precision {precision} must be between 1 and 1000")
                 })
             })?;
-            crate::ColumnType::Numeric(Some(found))
+            pyralog_types::ColumnType::Numeric(Some(found))
         }
         (SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz, [digits]) => {
             // PostgreSQL warns about larger precisions and uses 6.
             let digits = u8::try_from(*digits).map_or(6, |digits| digits.min(6));
-            crate::ColumnType::Time(SecondsPrecision::new(digits))
+            pyralog_types::ColumnType::Time(SecondsPrecision::new(digits))
         }
         _ => {
             let message = format!(

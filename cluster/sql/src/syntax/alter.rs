@@ -1,5 +1,6 @@
 //! `ALTER`: changes of tables, sequences, types and schemas.
 
+use pyralog_types::SqlError;
 use sqlparser::ast::{DataType, Expr};
 use sqlparser::tokenizer::Token;
 
@@ -9,7 +10,6 @@ use super::parser::Parser;
 use super::role::{GrantTarget, RoleSpec, RoleStatement};
 use super::table::{ColumnSyntax, ConstraintSyntax, GenerationSyntax};
 use crate::catalog::{Name, ObjectName};
-use crate::sql_error::SqlError;
 
 /// Changes of a table, view, index or sequence.
 #[derive(Clone, Debug)]

@@ -16,12 +16,11 @@
 //!
 //! There are no variables and loops, and no `EXECUTE` and `RAISE`.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::parser::{Parser, is_word};
 use super::{Node, SessionCommand, Syntax};
-use crate::SqlState;
-use crate::sql_error::SqlError;
 
 /// Maximum number of blocks and `IF`s around a statement. Too low: valid blocks are refused. Too
 /// high: the parser overflows the stack.

@@ -1,5 +1,6 @@
 //! `CREATE`, `DROP`, `COMMENT` and statements about storage.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{DataType, Query};
 use sqlparser::tokenizer::Token;
 
@@ -8,9 +9,7 @@ use super::alter::{AlterSequence, AlterTable, AlterType};
 use super::parser::Parser;
 use super::role::{RoleSpec, RoleStatement};
 use super::table::{CreateIndex, CreateTable};
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
-use crate::sql_error::SqlError;
 use crate::write::OnCommit;
 
 /// Statement that changes the catalogue.

@@ -4,11 +4,11 @@
 //! of them. In subqueries they are reduced to what it knows.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_types::SqlError;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::parser::{Parser, parse_with};
 use crate::catalog::Name;
-use crate::sql_error::SqlError;
 
 /// Strength of a row lock, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]

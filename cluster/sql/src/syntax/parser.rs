@@ -1,5 +1,6 @@
 //! Parser for the words of statements. Expressions and queries come from `sqlparser`.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{
     ArrayElemTypeDef, DataType, Expr, Query, SelectItem, TableWithJoins, VisitMut,
 };
@@ -8,11 +9,9 @@ use sqlparser::parser::{Parser as SqlParser, ParserError};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::{Node, Syntax};
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
-use crate::position::Located;
+use crate::position::{Locate as _, Located};
 use crate::query::{depth, parser_error, restore_operators, with_parser};
-use crate::sql_error::SqlError;
 
 /// Parser of one statement.
 pub(super) struct Parser<'d> {

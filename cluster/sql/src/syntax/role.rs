@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::definition::{Definition, ObjectKind};
 use super::parser::Parser;
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName, Privileges, RoleAttribute};
-use crate::sql_error::SqlError;
+use crate::position::Locate as _;
 
 /// Role that a statement names.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,14 +1,13 @@
 //! Commands that the session executes itself: transactions, settings, cursors, `COPY`.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{DataType, Expr, SelectItem, SetExpr};
 use sqlparser::tokenizer::Token;
 
 use super::parser::Parser;
 use super::{DoBlock, LockStrength, LockWait, Node, Syntax};
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
 use crate::shared::SchemaChanges;
-use crate::sql_error::SqlError;
 
 /// Command that the session executes itself.
 #[derive(Clone, Debug)]

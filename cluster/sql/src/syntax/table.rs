@@ -1,12 +1,12 @@
 //! `CREATE TABLE` and `CREATE INDEX`: columns, constraints and indexes.
 
+use pyralog_types::SqlError;
 use sqlparser::ast::{DataType, Expr};
 use sqlparser::tokenizer::Token;
 
 use super::definition::SequenceOptions;
 use super::parser::Parser;
 use crate::catalog::{Name, ObjectName, ReferentialAction};
-use crate::sql_error::SqlError;
 use crate::write::OnCommit;
 
 #[derive(Clone, Debug)]
@@ -397,7 +397,10 @@ impl Parser<'_> {
         }
         if constraint.is_deferred == Some(true) && constraint.is_deferrable == Some(false) {
             let message = "constraint declared INITIALLY DEFERRED must be DEFERRABLE";
-            return Err(SqlError::new(crate::SqlState::SYNTAX_ERROR, message));
+            return Err(SqlError::new(
+                pyralog_types::SqlState::SYNTAX_ERROR,
+                message,
+            ));
         }
         Ok(constraint)
     }

@@ -1,5 +1,6 @@
 //! `INSERT`, `UPDATE`, `DELETE` and `TRUNCATE`.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{
     Cte, CteAsMaterialized, Expr, Query, SelectItem, TableAlias, TableAliasColumnDef,
@@ -8,10 +9,8 @@ use sqlparser::ast::{
 use sqlparser::tokenizer::Token;
 
 use super::parser::Parser;
-use crate::SqlState;
 use crate::catalog::{Name, ObjectName};
 use crate::position::Located;
-use crate::sql_error::SqlError;
 
 /// Statement that changes rows, or a query whose `WITH` does.
 #[derive(Clone, Debug)]

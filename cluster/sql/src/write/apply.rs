@@ -5,16 +5,15 @@
 
 use std::sync::Arc;
 
+use pyralog_types::storage::StoredRow;
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::check::CheckKind;
 use super::row::{decode_row, encode_row};
 use super::rules::TableRules;
 use super::writer::Writer;
-use crate::SqlState;
 use crate::catalog::{Privileges, ReferentialAction, RowKey, Table, row_key};
-use crate::datum::Datum;
-use crate::query::StoredRow;
 use crate::shared::RowWrite;
-use crate::sql_error::SqlError;
 
 impl Writer<'_> {
     /// Applies changes of distinct rows at once, each with the rules of its table. `authorize` checks the

@@ -11,26 +11,24 @@ mod returning;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_types::command::ErasedContent;
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{Expr, NonBlock, Query, TableWithJoins, Visit, Visitor, With};
 
 use self::erase::{bind_column_erasure, bind_versions};
 pub(super) use self::insert::{Arbiter, BoundConflict, BoundInsert};
 pub(super) use self::returning::{BoundReturning, has_subquery};
 use super::rules::TableRules;
-use crate::SqlState;
 use crate::catalog::{Generation, Name, ObjectName, Privileges, Relation, Table};
-use crate::command::ErasedContent;
-use crate::datum::Datum;
 use crate::expression::bind::{Binder, Clause};
 use crate::expression::{Expression, ExpressionBinder, quote_identifier};
-use crate::position::Located;
+use crate::position::{Locate as _, Located};
 use crate::privilege::RelationAccess;
 use crate::query::{
     AssignmentTarget, BoundQuery, Context, CteScope, OutputColumn, Plan, ResultColumn,
     SYSTEM_COLUMN_COUNT, Scope, measure, measure_expression, optimize_bounded, query_text,
 };
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::syntax::{
     Assignment, Delete, LockWait, NamedWrite, Update, Write, WriteCommand, parse_expression,

@@ -7,17 +7,16 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_types::command::ErasedContent;
+use pyralog_types::storage::{Direction, KeyRange, Storage};
+use pyralog_types::{Datum, SqlError, prefix_end};
+
 use super::row::decode_row;
 use super::rules::{ReferenceRule, Referred, TableRules};
 use super::write_set::{LockState, find_entry};
 use super::writer::{FoundRow, Writer};
 use crate::catalog::{ColumnPosition, Deferral, ObjectId, ReferentialAction};
-use crate::command::ErasedContent;
-use crate::datum::Datum;
 use crate::expression::convert_value;
-use crate::key::prefix_end;
-use crate::query::{Direction, KeyRange, Storage};
-use crate::sql_error::SqlError;
 use crate::syntax::LockStrength;
 
 /// Check of a constraint.

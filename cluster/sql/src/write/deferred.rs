@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::write_set::WriteSet;
 use super::writer::Writer;
-use crate::SqlState;
 use crate::catalog::{Constraint, Deferral, ObjectId, ObjectName, Relation};
 use crate::query::{Limits, Run};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Moments that `SET CONSTRAINTS` has chosen.
 #[derive(Clone, Debug, Default)]

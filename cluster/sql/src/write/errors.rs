@@ -1,13 +1,12 @@
 //! Errors of constraints, with the fields that PostgreSQL gives them.
 
+use pyralog_types::{Datum, ErrorObject, SqlError, SqlState};
+
 use super::row::{column_names, describe_key, describe_row, typed_values};
 use super::rules::{IndexRule, ReferenceRule, TableRules};
-use crate::SqlState;
 use crate::catalog::Table;
-use crate::datum::Datum;
 use crate::expression::quote_identifier;
 use crate::session::Environment;
-use crate::sql_error::{ErrorObject, SqlError};
 
 /// Returns the object of an error about a table.
 pub(crate) fn table_object(schema: &str, table: &Table) -> ErrorObject {

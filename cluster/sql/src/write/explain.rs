@@ -1,10 +1,11 @@
 //! `EXPLAIN` of statements that change or lock rows.
 
+use pyralog_types::SqlError;
+
 use super::bind::{Arbiter, BoundCommand, BoundConflict, BoundWrite};
 use super::lock::LockingQuery;
 use super::rules::TableRules;
 use crate::query::{ExplainOptions, Explainer, Node, Plan};
-use crate::sql_error::SqlError;
 use crate::stack::with_depth;
 
 impl BoundWrite {

@@ -3,19 +3,17 @@
 //! The query gets two further columns for each locked table: the key of the row and its version.
 
 use pyralog_primitives::LeafIndex;
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{
     Distinct, Expr, GroupByExpr, Ident, JoinOperator, Select, SelectItem, SetExpr, TableFactor,
 };
 
 use super::write_set::{LockPurpose, LockState, RowLock, WriteSet};
-use crate::SqlState;
 use crate::catalog::{Name, ObjectId, Privileges, Relation};
-use crate::datum::Datum;
 use crate::expression::bind::identifier;
 use crate::privilege::RelationAccess;
 use crate::query::{Limits, Prepared, ResultColumn, prepare_query};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::statement::StatementResult;
 use crate::syntax::{LockStrength, LockWait, LockingClause, QuerySyntax};

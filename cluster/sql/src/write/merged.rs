@@ -3,9 +3,10 @@
 use std::cmp::Ordering;
 use std::ops::ControlFlow;
 
+use pyralog_types::command::KEY_PREFIX_BYTES;
+use pyralog_types::storage::{Direction, History, KeyRange, Storage, StorageError, StoredRow};
+
 use super::write_set::{Changes, EntryChange, RowChange, WriteSet};
-use crate::command::KEY_PREFIX_BYTES;
-use crate::query::{Direction, History, KeyRange, Storage, StorageError, StoredRow};
 
 /// Storage in which a transaction sees its own changes.
 #[derive(Clone, Copy)]

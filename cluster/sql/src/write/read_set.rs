@@ -12,10 +12,9 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow, RangeInclusive};
 
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
-
-use crate::command::{Condition, KEY_PREFIX_BYTES, Key};
-use crate::key::prefix_end;
-use crate::query::{
+use pyralog_types::command::{Condition, KEY_PREFIX_BYTES, Key};
+use pyralog_types::prefix_end;
+use pyralog_types::storage::{
     Direction, History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
 

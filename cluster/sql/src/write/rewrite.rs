@@ -6,14 +6,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::check::{Check, CheckKind};
 use super::rules::{Referred, TableRules};
 use super::write_set::LockState;
 use super::writer::{FoundRow, Writer};
-use crate::SqlState;
 use crate::catalog::{ObjectId, RowKey, row_key, row_prefix};
-use crate::datum::Datum;
-use crate::sql_error::SqlError;
 use crate::syntax::LockStrength;
 
 /// New values of a row.

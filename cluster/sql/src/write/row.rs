@@ -1,15 +1,12 @@
 //! Stored rows: encoding, decoding, and their text in errors.
 
 use pyralog_records::{ColumnValues, push_value};
+use pyralog_types::storage::StoredRow;
+use pyralog_types::{Datum, SqlError, SqlState, decode_cell, encode_cell};
 
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, RowKey, Table};
-use crate::cell::{decode_cell, encode_cell};
-use crate::datum::Datum;
 use crate::expression::output_text;
-use crate::query::StoredRow;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Maximum length of a value in the description of a row, as in PostgreSQL.

@@ -4,20 +4,17 @@ use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
 use pyralog_records::SchemaHash;
+use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, SqlError, SqlState};
 
 use super::schema::table_schema;
 use super::write_set::Origin;
-use crate::SqlState;
 use crate::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation, Index,
     IndexTerm, Name, ObjectId, Relation, RowKey, SearchPath, Table, index_prefix, row_prefix,
 };
-use crate::datum::Datum;
 use crate::expression::{Expression, convert_value, quote_identifier};
-use crate::key::{ColumnOrder, IndexId, KeyBuilder};
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::syntax::parse_expression;
 

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
+use pyralog_types::command::ErasedContent;
+use pyralog_types::storage::Storage;
+use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::bind::{
     Arbiter, BoundCommand, BoundConflict, BoundErasure, BoundInsert, BoundReturning, BoundUpdate,
@@ -12,17 +15,13 @@ use super::merged::MergedStorage;
 use super::rules::TableRules;
 use super::write_set::{LockState, WriteSet, find_entry};
 use super::writer::{FoundRow, Writer};
-use crate::SqlState;
 use crate::catalog::{
     ColumnPosition, Deferral, Generation, Name, ObjectName, Privileges, index_entry_key, row_key,
 };
-use crate::command::ErasedContent;
-use crate::datum::Datum;
 use crate::expression::Expression;
 use crate::privilege::RelationAccess;
-use crate::query::{Limits, Plan, ResultColumn, Run, SYSTEM_COLUMN_COUNT, Storage};
+use crate::query::{Limits, Plan, ResultColumn, Run, SYSTEM_COLUMN_COUNT};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_depth;
 use crate::statement::StatementResult;

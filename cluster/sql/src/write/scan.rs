@@ -2,13 +2,13 @@
 
 use std::ops::ControlFlow;
 
+use pyralog_types::storage::{Direction, KeyRange, Storage};
+use pyralog_types::{SqlError, prefix_end};
+
 use super::row::decode_row;
 use super::rules::TableRules;
 use super::writer::{FoundRow, Writer};
 use crate::catalog::row_prefix;
-use crate::key::prefix_end;
-use crate::query::{Direction, KeyRange, Storage};
-use crate::sql_error::SqlError;
 
 /// Minimum number of rows per batch. Too low: many seeks. Too high: the rows need much memory.
 const BATCH_ROW_COUNT_MIN: usize = 1_024;

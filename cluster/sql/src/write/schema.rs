@@ -2,11 +2,10 @@
 
 use pyralog_primitives::codec::BoundError;
 use pyralog_records::{Column, Schema};
+use pyralog_types::{SqlError, SqlState};
 
 use super::write_set::Origin;
-use crate::SqlState;
 use crate::catalog::{ColumnPosition, Name, RowKey, Table};
-use crate::sql_error::SqlError;
 
 /// Returns the schema of the records of a table. `schema_name` is that of its SQL schema.
 pub(crate) fn table_schema(

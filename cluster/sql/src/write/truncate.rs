@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::bind::find_target;
 use super::rules::TableRules;
 use super::write_set::WriteSet;
 use super::writer::Writer;
-use crate::SqlState;
 use crate::catalog::{Privileges, Relation};
 use crate::query::{Limits, Run};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::statement::StatementResult;
 use crate::syntax::{LockStrength, Truncate};
 

@@ -13,6 +13,11 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Hash, LeafIndex};
 use pyralog_records::{Schema, SchemaHash};
+use pyralog_types::command::{
+    Condition, ErasedContent, IndexWrite, KEY_BYTES_MAX, Key, NewRow, TableId, Write,
+};
+use pyralog_types::storage::{Direction, KeyRange, Storage, StorageError};
+use pyralog_types::{SqlError, SqlState, prefix_end};
 
 use self::steps::LoggedDefinition;
 pub(crate) use self::steps::{ChangedRow, Segment};
@@ -22,14 +27,8 @@ use super::check::Check;
 use super::deferred::ConstraintModes;
 use super::merged::MergedStorage;
 use super::read_set::ReadSet;
-use crate::SqlState;
 use crate::catalog::{Catalog, Deferral, Name, ObjectId, Table};
-use crate::command::{
-    Condition, ErasedContent, IndexWrite, KEY_BYTES_MAX, Key, NewRow, TableId, Write,
-};
-use crate::key::prefix_end;
-use crate::query::{Direction, KeyRange, MemoryPool, PoolShare, Storage, StorageError};
-use crate::sql_error::SqlError;
+use crate::query::{MemoryPool, PoolShare};
 use crate::syntax::{LockStrength, LockWait};
 
 /// Memory for a change besides its bytes.
@@ -176,7 +175,7 @@ pub enum LockState {
     Content,
 }
 
-/// Parts of a [`Command`](crate::command::Command), sorted and valid.
+/// Parts of a [`Command`](pyralog_types::command::Command), sorted and valid.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandParts {
     /// Schemas that the partition does not know yet. Each needs a row in the table of schemas,

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
+use pyralog_types::command::{ErasedContent, KEY_PREFIX_BYTES};
+use pyralog_types::{Datum, SqlError};
 
 use super::check::{Check, CheckKind};
 use super::merged::MergedStorage;
@@ -13,12 +15,9 @@ use super::write_set::{
     EntryChange, LockPurpose, LockState, RowChange, RowCondition, RowLock, WriteSet, find_entry,
 };
 use crate::catalog::{Deferral, ObjectId, RowKey, index_entry_key, row_key};
-use crate::command::{ErasedContent, KEY_PREFIX_BYTES};
-use crate::datum::Datum;
 use crate::expression::Expression;
 use crate::query::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 use crate::stack::with_depth;
 use crate::syntax::{LockStrength, LockWait};

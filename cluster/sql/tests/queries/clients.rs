@@ -15,9 +15,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use pyralog_sql::catalog::{Name, ObjectId, SystemRows};
 use pyralog_sql::query::{self, Limits, ResultColumn, parse};
-use pyralog_sql::{
-    Datum, Environment, SqlError, SqlState, SqlType, SystemCatalog, SystemRelation, VirtualRelation,
-};
+use pyralog_sql::{Environment, SqlType, SystemCatalog, SystemRelation, VirtualRelation};
+use pyralog_types::{Datum, SqlError, SqlState};
 use serde_json::{Value, json};
 use sqlparser::ast::Statement;
 

@@ -10,9 +10,9 @@ use pyralog_sql::query::{
     self, AssignmentTarget, Limits, MemoryStorage, Prepared, ResultColumn, parse,
     prepare_assignment,
 };
-use pyralog_sql::{
-    ColumnOrder, ColumnType, Datum, EnumType, Environment, NoSystemRelations, Session, SqlError,
-    Text, TimeZone, Timestamp,
+use pyralog_sql::{Environment, NoSystemRelations, Session};
+use pyralog_types::{
+    ColumnOrder, ColumnType, Datum, EnumType, SqlError, Text, TimeZone, Timestamp,
 };
 use sqlparser::ast::{
     ColumnOption, CreateIndex, CreateTable, DataType, Expr, Insert, Statement, TableConstraint,

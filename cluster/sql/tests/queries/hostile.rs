@@ -1,7 +1,7 @@
 //! Hostile statements end with an error or a result, within the stack of an ordinary thread.
 
 use pyralog_sql::query::{Limits, parse, prepare};
-use pyralog_sql::{SqlError, SqlState};
+use pyralog_types::{SqlError, SqlState};
 
 use crate::database::Database;
 

@@ -2,8 +2,9 @@
 
 use std::thread;
 
+use pyralog_sql::SqlType;
 use pyralog_sql::query::{Limits, Prepared, prepare};
-use pyralog_sql::{Datum, SqlError, SqlState, SqlType};
+use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::database::Database;
 

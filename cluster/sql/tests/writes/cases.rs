@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 
-use pyralog_sql::SqlError;
+use pyralog_types::SqlError;
 use serde_json::{Value, json};
 
 use crate::database::{Answer, Database, Mode};

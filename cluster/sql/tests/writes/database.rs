@@ -7,16 +7,18 @@ use std::sync::Arc;
 use pyralog_primitives::{Address, Compute, Hash, TimestampMs};
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, SearchPath};
 use pyralog_sql::definition::{add_temporary, drop_on_commit, load_catalog};
-use pyralog_sql::query::{Limits, Storage};
+use pyralog_sql::query::Limits;
 use pyralog_sql::shared::{
     MemoryDatabase, Metadata, SchemaChanges, SharedStorage, build_commit, build_create,
     load_shared_catalog,
 };
 use pyralog_sql::write::{Origin, Savepoint, WriteSet, check_deferred, set_constraints};
 use pyralog_sql::{
-    Datum, Environment, NoSystemRelations, Session, SessionCommand, SqlError, SqlState,
-    StatementKind, Syntax, Timestamp, execute, parse_statements, prepare_statement,
+    Environment, NoSystemRelations, Session, SessionCommand, StatementKind, Syntax, execute,
+    parse_statements, prepare_statement,
 };
+use pyralog_types::storage::Storage;
+use pyralog_types::{Datum, SqlError, SqlState, Timestamp};
 
 use crate::partition::Partition;
 

@@ -7,13 +7,13 @@ use std::ops::ControlFlow;
 use pyralog_primitives::codec::{Canonical, List, Version};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{ColumnValues, Schema, SchemaHash, SecretSeed, TransactionNumber};
-use pyralog_sql::KeyLayout;
-use pyralog_sql::command::{
+use pyralog_sql::write::CommandParts;
+use pyralog_types::KeyLayout;
+use pyralog_types::command::{
     Command, CommandId, CommandNumber, Key, PartitionReader, ReadVersion, SessionId, TableId,
     find_conflict,
 };
-use pyralog_sql::query::{Direction, KeyRange, Storage, StorageError, StoredRow};
-use pyralog_sql::write::CommandParts;
+use pyralog_types::storage::{Direction, KeyRange, Storage, StorageError, StoredRow};
 
 #[derive(Clone, Default)]
 pub(crate) struct Partition {

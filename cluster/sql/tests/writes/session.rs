@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use pyralog_sql::command::TableId;
 use pyralog_sql::query::Limits;
 use pyralog_sql::{
-    Datum, LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
+    LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
     prepare_statement,
 };
+use pyralog_types::Datum;
+use pyralog_types::command::TableId;
 
 use crate::database::Database;
 

@@ -11,7 +11,7 @@ use pyralog_sql::shared::{
     CatalogCache, Command, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome,
     Read, ReaderSecret, RowState, RowWrite, SchemaChanges, Step, build_create, execute, table_of,
 };
-use pyralog_sql::{SqlError, SqlState};
+use pyralog_types::{SqlError, SqlState};
 
 use crate::random::Random;
 

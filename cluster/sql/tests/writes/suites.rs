@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
-use pyralog_sql::{ColumnType, NumericModifier};
+use pyralog_types::{ColumnType, NumericModifier};
 
 use crate::database::{Answer, Database, Mode};
 use crate::sessions::in_parallel;

@@ -4,15 +4,12 @@ use std::ops::ControlFlow;
 
 use pyralog_primitives::LeafCount;
 use pyralog_records::{ColumnValues, Operation};
+use pyralog_types::storage::{Direction, History, KeyRange};
+use pyralog_types::{ColumnType, Datum, SqlError, decode_cell};
 
 use super::{StoredDefinition, StoredTable, corrupt, load_type, to_positions};
 use crate::catalog::{Catalog, ColumnPosition, ObjectId};
-use crate::cell::decode_cell;
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::definition::rows::{RowId, RowKind};
-use crate::query::{Direction, History, KeyRange};
-use crate::sql_error::SqlError;
 
 /// Columns and key that a table had.
 #[derive(Clone, Debug)]

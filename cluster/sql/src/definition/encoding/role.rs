@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_types::{SqlError, Timestamp};
 
 use super::{StoredDefinition, corrupt, name};
 use crate::catalog::{
     Access, Grant, Membership, ObjectId, PasswordVerifier, Privileges, Rights, Role, RoleAttributes,
 };
-use crate::datetime::Timestamp;
-use crate::sql_error::SqlError;
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(in crate::definition) struct StoredRole {

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{Function as FunctionCall, WindowSpec, WindowType};
 
 use super::function::{Arguments, split_types};
 use super::{Clause, Collected, ExpressionBinder, Pending, identifier, unsupported_syntax};
-use crate::SqlState;
 use crate::expression::functions::aggregate::AggregateFunction;
 use crate::expression::resolve::{resolve_function, unknown_function};
 use crate::expression::signature::{Routine, Signature};
 use crate::expression::{CallTypes, Expression, TypedExpression};
 use crate::query::{Exclusion, Frame, SortKey, split_exclusion};
-use crate::sql_error::SqlError;
 
 impl ExpressionBinder<'_> {
     #[expect(

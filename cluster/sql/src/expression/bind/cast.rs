@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 use sqlparser::ast::{DataType, Expr};
 
 use super::ExpressionBinder;
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::coerce::{can_convert, common_modifier, mismatch};
 use crate::expression::convert::{CAST, CUT, FIT, parse_text};
 use crate::expression::functions::array;
 use crate::expression::signature::{Function, Volatility};
 use crate::expression::{Call, CallTypes, CastContext, Expression, TypedExpression, common_type};
-use crate::position::{Part, type_span};
-use crate::sql_error::SqlError;
+use crate::position::{Locate as _, type_span};
 use crate::sql_type::{Category, SqlType, TypeModifier, TypeName, parse_type_name};
 
 impl ExpressionBinder<'_> {
@@ -123,7 +121,9 @@ impl ExpressionBinder<'_> {
                 } else {
                     parse_text(&text, target, self.binder.environment)
                 };
-                Expression::Constant(parsed.map_err(|error| error.about(Part::Literal(text)))?)
+                Expression::Constant(
+                    parsed.map_err(|error| error.about(StatementPart::Literal(text)))?,
+                )
             }
             Expression::Parameter(index) if value.sql_type == SqlType::Unknown => {
                 self.set_parameter_type(index, target)?;

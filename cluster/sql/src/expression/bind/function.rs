@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{
     DuplicateTreatment, Expr, Function as FunctionCall, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, OrderByExpr,
 };
 
 use super::{Clause, ExpressionBinder, Pending, call, identifier, unsupported_syntax};
-use crate::SqlState;
 use crate::expression::convert::parse_text;
 use crate::expression::functions::set::SetFunction;
 use crate::expression::resolve::{Resolved, resolve_function, unknown_function};
 use crate::expression::signature::{REGISTRY, Routine, Signature};
 use crate::expression::{CallTypes, CastContext, Expression, TypedExpression};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Call of a function with several rows.

@@ -1,14 +1,11 @@
 //! Literals, parameters and typed strings.
 
+use pyralog_types::{Datum, Numeric, SqlError, SqlState};
 use sqlparser::ast::{DateTimeField, Expr, Interval, TypedString, Value};
 
 use super::{ExpressionBinder, unsupported_syntax};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::convert::new_text;
 use crate::expression::{Expression, TypedExpression};
-use crate::numeric::Numeric;
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Maximum number of parameters: the protocol counts them with 16 bits.
@@ -103,7 +100,7 @@ fn unit_name(field: &DateTimeField) -> Result<&'static str, SqlError> {
 }
 
 fn string(text: &str) -> Result<TypedExpression, SqlError> {
-    let text = crate::Text::new(text).map_err(|_| crate::InputError::Nul)?;
+    let text = pyralog_types::Text::new(text).map_err(|_| pyralog_types::InputError::Nul)?;
     let literal = Expression::Constant(Datum::Text(text));
     Ok(TypedExpression::new(literal, SqlType::Unknown))
 }

@@ -1,17 +1,16 @@
 //! Operators, comparisons and conditions.
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{BinaryOperator, Expr, ObjectName, UnaryOperator};
 
 use super::literal::{number, text_constant};
 use super::{ExpressionBinder, call, too_complex, unsupported_syntax};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::resolve::resolve_operator;
 use crate::expression::signature::Routine;
 use crate::expression::{
     CallTypes, CastContext, Comparison, Expression, Operator, TypedExpression,
 };
-use crate::sql_error::SqlError;
+use crate::position::Locate as _;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Maximum number of operators in a chain such as `1 + 1 + 1`. Too low: generated statements are

@@ -1,16 +1,15 @@
 //! Predicates: `IS`, `BETWEEN`, `IN`, `ANY`, `LIKE` and `CASE`.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, ValueWithSpan};
 
 use super::operator::{negate, row_fields, symbol};
 use super::{ExpressionBinder, call, unsupported_syntax};
-use crate::SqlState;
 use crate::expression::functions::array;
 use crate::expression::resolve::resolve_operator;
 use crate::expression::{
     CastContext, Comparison, Expression, Operator, Quantified, TypedExpression, common_type,
 };
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 impl ExpressionBinder<'_> {

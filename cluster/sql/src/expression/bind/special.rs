@@ -1,15 +1,13 @@
 //! Functions with a syntax of their own, such as `COALESCE` and `EXTRACT`.
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{CeilFloorKind, DateTimeField, Expr, TrimWhereField};
 
 use super::function::Arguments;
 use super::{ExpressionBinder, Pending, call, identifier, unsupported_syntax};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::functions::array;
 use crate::expression::resolve::{resolve_operator, unknown_function};
 use crate::expression::{CastContext, Expression, TypedExpression};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 impl ExpressionBinder<'_> {

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{Expr, Query};
 
 use super::{ExpressionBinder, call};
-use crate::SqlState;
 use crate::expression::functions::array;
 use crate::expression::{Expression, Operator, Subquery, SubqueryKind, TypedExpression};
 use crate::query::{BoundQuery, Level, bind_subquery};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 impl ExpressionBinder<'_> {

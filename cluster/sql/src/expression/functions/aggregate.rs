@@ -2,18 +2,14 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, Interval, Jsonb, Numeric, SqlError, SqlState};
+
 use super::operator::{checked_float, datetime_range, numeric, quotient};
 use super::{array, bytes, float, integer, json, text, text_datum, unexpected};
-use crate::SqlState;
-use crate::datetime::Interval;
-use crate::datum::Datum;
 use crate::expression::CallTypes;
 use crate::expression::convert::{integer as to_integer, to_numeric};
 use crate::expression::evaluate::Evaluator;
-use crate::jsonb::Jsonb;
-use crate::numeric::Numeric;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
@@ -298,7 +294,7 @@ impl AggregateState {
                 let Datum::Interval(interval) = arguments[0] else {
                     return Err(unexpected(&arguments[0]));
                 };
-                let total = sum.unwrap_or(Interval::ZERO).add(interval);
+                let total = sum.unwrap_or(Interval::ZERO).checked_add(interval);
                 *sum = Some(total.ok_or_else(|| datetime_range("interval"))?);
                 *count += 1;
             }
@@ -508,7 +504,7 @@ fn percentile(name: &str, values: &[Datum], fraction: &Datum) -> Outcome {
             let difference = high
                 .subtract(*low)
                 .and_then(|difference| difference.scale(|part| part * share));
-            super::operator::interval(difference.and_then(|difference| low.add(difference)))
+            super::operator::interval(difference.and_then(|difference| low.checked_add(difference)))
         }
         (low, high) => {
             let (low, high) = (float(low)?, float(high)?);

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Array, ArrayError, Datum, Dimension, SqlError, SqlState};
+
 use super::{Functions, int4, integer, json, text, text_datum, to_usize, unexpected, variadic};
-use crate::SqlState;
-use crate::array::{Array, ArrayError, Dimension};
-use crate::datum::Datum;
 use crate::expression::convert::output_text;
 use crate::expression::evaluate::Invocation;
 use crate::expression::signature::{Function, internal};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
@@ -356,7 +354,7 @@ fn check_flat(array: &Array, message: &str) -> Result<(), SqlError> {
 
 fn not_flat() -> SqlError {
     let message = "argument must be empty or one-dimensional array";
-    SqlError::new(SqlState("22000"), message)
+    SqlError::new(SqlState::DATA_EXCEPTION, message)
 }
 
 fn dimension(arguments: &[Datum]) -> Result<Option<Dimension>, SqlError> {
@@ -563,7 +561,7 @@ fn contains(one: &Datum, two: &Datum) -> Outcome {
 
 fn enum_label(
     invocation: &Invocation<'_>,
-    choose: impl Fn(&[crate::EnumLabel]) -> Option<crate::EnumLabel>,
+    choose: impl Fn(&[pyralog_types::EnumLabel]) -> Option<pyralog_types::EnumLabel>,
 ) -> Outcome {
     let SqlType::Enum(enum_type) = &invocation.types.arguments[0] else {
         return Err(unexpected(&Datum::Null));

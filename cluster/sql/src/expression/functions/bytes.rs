@@ -1,13 +1,11 @@
 //! Functions of byte strings: encodings, bits and hashes.
 
 use md5::Md5;
+use pyralog_types::{Datum, SqlError, SqlState};
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 
 use super::{Functions, bytes, int4, integer, text, text_datum, to_usize};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::evaluate::Invocation;
-use crate::sql_error::SqlError;
 
 type Outcome = Result<Datum, SqlError>;
 
@@ -43,7 +41,7 @@ pub(super) const FUNCTIONS: Functions = &[
         // Version 4, variant 1.
         bytes[6] = bytes[6] & 0x0f | 0x40;
         bytes[8] = bytes[8] & 0x3f | 0x80;
-        Ok(Datum::Uuid(crate::Uuid::new(bytes)))
+        Ok(Datum::Uuid(pyralog_types::Uuid::new(bytes)))
     }),
     ("get_bit", |_, arguments| {
         let bytes = bytes(&arguments[0])?;
@@ -182,10 +180,10 @@ fn encode_base64(input: &[u8]) -> String {
 fn decode(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let (input, format) = (text(&arguments[0])?, text(&arguments[1])?);
     let decoded = match format.to_ascii_lowercase().as_str() {
-        "hex" => crate::bytea::parse_bytea(&format!("\\x{input}"))?,
+        "hex" => pyralog_types::parse_bytea(&format!("\\x{input}"))?,
         "base64" => decode_base64(input)?,
-        "escape" if !input.starts_with("\\x") => crate::bytea::parse_bytea(input)?,
-        "escape" => return Err(crate::InputError::syntax("bytea", input).into()),
+        "escape" if !input.starts_with("\\x") => pyralog_types::parse_bytea(input)?,
+        "escape" => return Err(pyralog_types::InputError::syntax("bytea", input).into()),
         _ => return Err(unknown_format(format)),
     };
     Ok(Datum::Bytea(decoded.into()))

@@ -1,17 +1,17 @@
 //! Functions of dates and times.
 
+use pyralog_types::{
+    CivilTime, Date, Datum, Interval, Numeric, Part, PartError, SqlError, SqlState, Time, TimeZone,
+    Timestamp,
+};
+
 use super::format_datetime::{Moment, format_moment, zone_at};
 use super::format_number::{format_number, parse_number};
 use super::operator::{datetime_range, interval};
 use super::parse_datetime::parse_moment;
 use super::{Functions, float, integer, text, text_datum, unexpected};
-use crate::SqlState;
-use crate::datetime::{CivilTime, Date, Interval, Part, PartError, Time, TimeZone, Timestamp};
-use crate::datum::Datum;
 use crate::expression::convert::{convert, to_numeric};
 use crate::expression::evaluate::Invocation;
-use crate::numeric::Numeric;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
@@ -297,7 +297,7 @@ fn make_timestamp(arguments: &[Datum], time: (i64, i64, f64)) -> Result<Timestam
         micros,
         ..Interval::ZERO
     };
-    let sum = date.ok_or_else(range)?.add(time);
+    let sum = date.ok_or_else(range)?.checked_add(time);
     sum.ok_or_else(|| datetime_range("timestamp"))
 }
 
@@ -333,8 +333,8 @@ fn overlaps(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         };
         let range = || datetime_range("timestamp");
         Ok(match start {
-            Datum::Time(time) => Datum::Time(time.add(*span)),
-            Datum::Timestamp(time) => Datum::Timestamp(time.add(*span).ok_or_else(range)?),
+            Datum::Time(time) => Datum::Time(time.wrapping_add(*span)),
+            Datum::Timestamp(time) => Datum::Timestamp(time.checked_add(*span).ok_or_else(range)?),
             Datum::Timestamptz(time) => {
                 Datum::Timestamptz(time.add_in(*span, zone).ok_or_else(range)?)
             }

@@ -1,7 +1,8 @@
 //! `to_char`, `to_date` and `to_timestamp`: dates and times in the form of a template.
 
+use pyralog_types::{CivilTime, Interval, TimeZone, Timestamp, offset_text};
+
 use super::format_number::ordinal_suffix;
-use crate::datetime::{CivilTime, Interval, TimeZone, Timestamp, offset_text};
 
 pub(super) const MONTHS: [&str; 12] = [
     "January",

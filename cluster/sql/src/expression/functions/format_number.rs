@@ -3,9 +3,7 @@
 //! The template is read twice: first for its number of digits, then it is filled. The rules about
 //! blanks, signs and zeros are those of PostgreSQL, which follow Oracle.
 
-use crate::SqlState;
-use crate::numeric::Numeric;
-use crate::sql_error::SqlError;
+use pyralog_types::{Numeric, SqlError, SqlState};
 
 /// Part of a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -505,7 +503,7 @@ pub(super) fn parse_number(text: &str, template: &str) -> Result<Numeric, SqlErr
         }
     }
     if !digits.contains(|next: char| next.is_ascii_digit()) {
-        return Err(crate::InputError::syntax("numeric", text.trim()).into());
+        return Err(pyralog_types::InputError::syntax("numeric", text.trim()).into());
     }
     let sign = if is_negative { "-" } else { "" };
     let number: Numeric = format!("{sign}{digits}").parse()?;

@@ -6,6 +6,8 @@ mod source;
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, Jsonb, JsonbArray, JsonbObject, JsonbTooDeep, SqlError, Text};
+
 pub(super) use self::build::{aggregate_array, key_text, to_json, to_jsonb};
 pub(super) use self::change::remove;
 
@@ -14,12 +16,8 @@ use self::change::{Change, change};
 use self::source::JsonText;
 use super::array::array;
 use super::{Functions, bool, int4, integer, text, text_datum, unexpected};
-use crate::Text;
-use crate::datum::Datum;
 use crate::expression::convert::new_text;
 use crate::expression::evaluate::Invocation;
-use crate::jsonb::{Jsonb, JsonbArray, JsonbObject, JsonbTooDeep};
-use crate::sql_error::SqlError;
 
 type Outcome = Result<Datum, SqlError>;
 
@@ -132,7 +130,7 @@ pub(super) fn jsonb_datum(value: Jsonb) -> Datum {
 }
 
 fn too_deep(_: JsonbTooDeep) -> SqlError {
-    crate::InputError::Depth.into()
+    pyralog_types::InputError::Depth.into()
 }
 
 pub(super) fn new_array(items: Vec<Jsonb>) -> Result<Jsonb, SqlError> {
@@ -168,7 +166,7 @@ fn find_key<'a>(value: &'a Jsonb, key: &str) -> Option<&'a Jsonb> {
     };
     let entries = object.entries();
     let found =
-        entries.binary_search_by(|(found, _)| crate::jsonb::compare_stored_keys(found, key));
+        entries.binary_search_by(|(found, _)| pyralog_types::compare_stored_keys(found, key));
     found.ok().map(|index| &entries[index].1)
 }
 

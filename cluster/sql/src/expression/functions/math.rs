@@ -2,14 +2,12 @@
 
 use std::f64::consts::PI;
 
+use pyralog_types::{Datum, Numeric, SqlError, SqlState};
+
 use super::operator::{checked_float, division_by_zero, modulo, numeric, quotient};
 use super::{Functions, float, integer, unexpected};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::convert::{integer as to_integer, to_f64};
 use crate::expression::evaluate::Invocation;
-use crate::numeric::Numeric;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;

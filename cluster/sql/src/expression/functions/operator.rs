@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{
+    Date, Datum, DivisionError, Interval, Numeric, NumericOverflow, SqlError, SqlState, Time,
+    Timestamp,
+};
+
 use super::{Functions, array, json, pattern, text_datum, unexpected};
-use crate::SqlState;
-use crate::datetime::{Date, Interval, Time, Timestamp};
-use crate::datum::Datum;
 use crate::expression::Comparison;
 use crate::expression::convert::{convert, integer as to_integer, to_i64};
 use crate::expression::evaluate::Invocation;
-use crate::numeric::{DivisionError, Numeric, NumericOverflow};
 use crate::query::datum_bytes;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
@@ -153,7 +153,7 @@ fn date(result: Option<Date>) -> Outcome {
 
 fn date_time(date: Date, time: Time) -> Outcome {
     let sum = date.to_timestamp().and_then(|midnight| {
-        midnight.add(Interval {
+        midnight.checked_add(Interval {
             micros: time.get(),
             ..Interval::ZERO
         })
@@ -176,10 +176,10 @@ fn add(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             date_time(*date, *time)
         }
         [Datum::Date(date), Datum::Interval(span)] | [Datum::Interval(span), Datum::Date(date)] => {
-            timestamp(date.to_timestamp().and_then(|time| time.add(*span)))
+            timestamp(date.to_timestamp().and_then(|time| time.checked_add(*span)))
         }
         [Datum::Timestamp(time), Datum::Interval(span)]
-        | [Datum::Interval(span), Datum::Timestamp(time)] => timestamp(time.add(*span)),
+        | [Datum::Interval(span), Datum::Timestamp(time)] => timestamp(time.checked_add(*span)),
         [Datum::Timestamptz(time), Datum::Interval(span)]
         | [Datum::Interval(span), Datum::Timestamptz(time)] => {
             let sum = time.add_in(*span, zone);
@@ -188,9 +188,9 @@ fn add(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             ))
         }
         [Datum::Time(time), Datum::Interval(span)] | [Datum::Interval(span), Datum::Time(time)] => {
-            Ok(Datum::Time(time.add(*span)))
+            Ok(Datum::Time(time.wrapping_add(*span)))
         }
-        [Datum::Interval(one), Datum::Interval(two)] => interval(one.add(*two)),
+        [Datum::Interval(one), Datum::Interval(two)] => interval(one.checked_add(*two)),
         _ => integers(invocation, arguments, i64::checked_add),
     }
 }

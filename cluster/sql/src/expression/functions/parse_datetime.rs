@@ -1,11 +1,10 @@
 //! Dates and times from text: `to_date` and `to_timestamp`.
 
+use pyralog_types::{CivilTime, SqlError, SqlState, Timestamp};
+
 use super::format_datetime::{
     DAYS, Element, FIELDS, Field, MONTHS, ROMAN_MONTHS, Template, parse_template,
 };
-use crate::SqlState;
-use crate::datetime::{CivilTime, Timestamp};
-use crate::sql_error::SqlError;
 
 /// Date and time that a template has read so far.
 #[derive(Default)]

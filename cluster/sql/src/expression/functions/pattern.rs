@@ -1,11 +1,10 @@
 //! `LIKE`, `SIMILAR TO` and the operators of regular expressions.
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::regex::{self, Flags};
 use super::{Functions, bytes, text, text_datum};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::evaluate::Invocation;
-use crate::sql_error::SqlError;
 
 /// Steps of `LIKE` after which it asks whether the statement is canceled: about a millisecond.
 const STEPS_BETWEEN_CHECKS: u32 = 1 << 18;

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::{Functions, bool, text, text_datum, variadic};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::convert::convert;
 use crate::expression::evaluate::Invocation;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;

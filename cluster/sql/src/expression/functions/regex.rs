@@ -7,13 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use regex::{Captures, Regex, RegexBuilder};
 
 use super::{array, int4, integer, text, text_datum, to_usize};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::evaluate::Invocation;
-use crate::sql_error::SqlError;
 
 /// Maximum size of a compiled expression. Too low: long alternatives are refused. Too high: a
 /// pattern takes much memory and time to compile.

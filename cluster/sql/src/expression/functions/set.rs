@@ -1,12 +1,10 @@
 //! Functions that return several rows.
 
+use pyralog_types::{Datum, Interval, Numeric, SqlError, Timestamp};
+
 use super::{bool, integer, json, regex, unexpected};
-use crate::datetime::{Interval, Timestamp};
-use crate::datum::Datum;
 use crate::expression::convert::integer as to_integer;
 use crate::expression::evaluate::Invocation;
-use crate::numeric::Numeric;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Function that returns several rows. A row with several columns is a [`Datum::Record`].
@@ -37,7 +35,7 @@ pub(crate) enum SetRows {
         stop: Timestamp,
         step: Interval,
         /// Set with the zone in which days are added.
-        zone: Option<crate::datetime::TimeZone>,
+        zone: Option<pyralog_types::TimeZone>,
     },
 }
 
@@ -257,7 +255,7 @@ impl SetRows {
                 };
                 let (following, current) = match zone {
                     Some(zone) => (current.add_in(*step, zone), Datum::Timestamptz(current)),
-                    None => (current.add(*step), Datum::Timestamp(current)),
+                    None => (current.checked_add(*step), Datum::Timestamp(current)),
                 };
                 *next =
                     Some(following.ok_or_else(|| super::operator::datetime_range("timestamp"))?);

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::{Functions, array, bytes, int4, integer, regex, text, text_datum, to_usize, variadic};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::convert::convert;
 use crate::expression::evaluate::Invocation;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;

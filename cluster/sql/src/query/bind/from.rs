@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{
     FunctionArg, FunctionArgExpr, Ident, Join as AstJoin, JoinConstraint, JoinOperator,
     ObjectName as AstName, Spanned, TableAlias, TableFactor, TableWithJoins,
@@ -12,12 +13,11 @@ use sqlparser::ast::{
 
 use super::relation::function_call;
 use super::{BoundQuery, Context};
-use crate::SqlState;
 use crate::expression::bind::{Clause, identifier, unsupported_syntax};
 use crate::expression::{Expression, TypedExpression, common_type};
+use crate::position::Locate as _;
 use crate::query::plan::{Join, JoinKind, Plan};
 use crate::query::scope::{Level, Scope, ScopeColumn, ScopeRelation};
-use crate::sql_error::SqlError;
 use crate::sql_type::TypeModifier;
 
 /// Relations of a `FROM` so far.

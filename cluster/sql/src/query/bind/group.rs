@@ -2,18 +2,15 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 use sqlparser::ast::{Expr, GroupByExpr, GroupByWithModifier};
 
 use super::select::Outputs;
 use super::{Context, name};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::bind::{Clause, Collected, ExpressionBinder, Pending, unsupported_syntax};
 use crate::expression::{Comparison, Expression};
-use crate::position::Part;
 use crate::query::plan::{AggregateStep, Plan};
 use crate::query::scope::ScopeRelation;
-use crate::sql_error::SqlError;
 
 /// Maximum number of grouping sets, as in PostgreSQL.
 const SET_COUNT_MAX: usize = 4_096;
@@ -365,7 +362,8 @@ fn regroup(
             let error = SqlError::new(SqlState::GROUPING, message);
             Err(match found {
                 Some((relation, column)) => {
-                    let part = Part::Column(Arc::clone(relation), Arc::clone(&column.name));
+                    let part =
+                        StatementPart::Column(Arc::clone(relation), Arc::clone(&column.name));
                     error.about(part)
                 }
                 None => error,

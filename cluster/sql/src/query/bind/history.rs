@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName as AstName,
     TableAlias, TableFactor, TableVersion, Value,
@@ -10,16 +11,12 @@ use sqlparser::ast::{
 use super::Context;
 use super::from::{Factor, Source, rename_columns};
 use super::relation::table_columns;
-use crate::SqlState;
 use crate::catalog::{Column, ColumnPosition, Name, ObjectId, Privileges, Relation, Table};
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::expression::bind::{Clause, identifier, unsupported_syntax};
 use crate::expression::{CastContext, Expression, TypedExpression};
 use crate::query::as_of::{HEIGHT, PointInTime, VERSION, no_temporary_history};
 use crate::query::plan::{Plan, RowVersions, Scan};
 use crate::query::scope::{Scope, ScopeRelation};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Columns that describe the change of a row: the version of the database after it, its time, kind,

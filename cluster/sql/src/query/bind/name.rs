@@ -1,12 +1,12 @@
 //! Names and numbers of output columns.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{AccessExpr, Expr, FunctionArguments, SelectItem, SetExpr, Spanned, Value};
 
 use super::OutputColumn;
-use crate::SqlState;
 use crate::expression::TypedExpression;
 use crate::expression::bind::identifier;
-use crate::sql_error::SqlError;
+use crate::position::Locate as _;
 
 /// Finds the output column that a name or number in `ORDER BY` or `GROUP BY` means. `values` are
 /// those of the columns, if they are known.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgumentList, FunctionArguments, Ident,
     ObjectName as AstName, TableAlias, TableVersion,
@@ -9,21 +10,19 @@ use sqlparser::ast::{
 
 use super::from::{Factor, Source, output_columns, rename_columns};
 use super::{BoundQuery, Context};
-use crate::SqlState;
 use crate::catalog::{
     Catalog, Name, ObjectId, ObjectName, Privileges, Relation, Sequence, SystemRows, Table, View,
 };
-use crate::datum::Datum;
 use crate::expression::bind::{
     Binder, Clause, Collected, ExpressionBinder, Pending, identifier, unsupported_syntax,
 };
 use crate::expression::{Expression, TypedExpression, is_reserved};
+use crate::position::Locate as _;
 use crate::privilege::check_system_relation;
 use crate::query::PointInTime;
 use crate::query::plan::{FunctionScan, FunctionSource, Plan, Scan, VirtualScan};
 use crate::query::scope::{ScopeColumn, ScopeRelation};
 use crate::session::{Environment, SystemRelation, VirtualRelation};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 impl Context<'_> {

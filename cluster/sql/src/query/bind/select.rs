@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{
     AccessExpr, Distinct as AstDistinct, Expr, OrderByExpr, Select, SelectItem,
     SelectItemQualifiedWildcardKind, Spanned,
@@ -16,14 +17,13 @@ use sqlparser::ast::{
 
 use super::from::Source;
 use super::{BoundQuery, Context, OutputColumn, name};
-use crate::SqlState;
 use crate::expression::bind::{
     Clause, Collected, ExpressionBinder, Pending, SetCall, identifier, unsupported_syntax,
 };
 use crate::expression::{Expression, TypedExpression};
+use crate::position::Locate as _;
 use crate::query::plan::{Distinct, Plan, ProjectSet, Sort, SortKey, WindowStep};
 use crate::query::scope::{Scope, ScopeColumn};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Expressions of a `SELECT` that the steps change.

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState, StatementPart};
 use sqlparser::ast::{SetExpr, SetOperator as AstOperator, SetQuantifier};
 
 use super::{BoundQuery, Context};
-use crate::SqlState;
 use crate::expression::bind::{Clause, unsupported_syntax};
 use crate::expression::common_type;
-use crate::position::Part;
+use crate::position::Locate as _;
 use crate::query::plan::{Plan, SetOperation, SetOperator};
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Returns the operator and whether duplicates stay.
@@ -70,7 +69,7 @@ impl Context<'_> {
         if left.columns.len() != right.columns.len() {
             let message = format!("each {name} query must have the same number of columns");
             let error = SqlError::new(SqlState::SYNTAX_ERROR, message);
-            return Err(error.about(Part::Item(0)));
+            return Err(error.about(StatementPart::Item(0)));
         }
         let pairs = left.columns.iter().zip(&right.columns);
         let types = pairs.map(|(one, two)| {

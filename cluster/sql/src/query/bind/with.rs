@@ -3,13 +3,12 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{Cte as AstCte, SetExpr, With as AstWith};
 
 use super::{BoundQuery, Context, OutputColumn, set_operation};
-use crate::SqlState;
 use crate::expression::bind::{Clause, identifier, unsupported_syntax};
 use crate::query::plan::{Cte, CteScan, Plan, SetOperator, With};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// `WITH` queries that a query can use.

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
+
 use super::sort::{compare_keys, key_values};
 use super::{Cursor, Outer, Row, open};
-use crate::datum::Datum;
 use crate::expression::{Aggregate, AggregateState, Evaluator};
 use crate::query::budget::Reservation;
 use crate::query::plan::AggregateStep;
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Intermediate result of an aggregate of a group.
 enum Accumulator {

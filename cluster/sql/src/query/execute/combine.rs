@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::{Cursor, Outer, Row, open};
 use crate::query::budget::Reservation;
 use crate::query::plan::{SetOperation, SetOperator};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Combined rows of two queries.
 pub(super) struct CombineCursor {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::{Cursor, Outer, Row, open};
 use crate::query::explain::{Explainer, text_row};
 use crate::query::plan::{Analyze, Counted};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Rows of a step, which it counts.
 pub(super) struct CountedCursor {

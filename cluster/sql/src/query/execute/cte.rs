@@ -6,13 +6,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_types::{SqlError, SqlState};
+
 use super::{Cursor, Outer, Row, open};
-use crate::SqlState;
 use crate::query::budget::Reservation;
 use crate::query::plan::{CteScan, Plan, With};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Rows of a `WITH` query so far.
 pub(in crate::query) struct CteRows {
@@ -104,7 +104,7 @@ impl CteCursor {
 }
 
 fn missing() -> SqlError {
-    SqlError::new(SqlState("XX000"), "a WITH query is not running")
+    SqlError::new(SqlState::INTERNAL, "a WITH query is not running")
 }
 
 impl Cursor for CteCursor {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
+
 use super::{Cursor, Outer, Row, open};
-use crate::datum::Datum;
 use crate::expression::{Evaluator, SetCall, SetRows};
 use crate::query::plan::{FunctionScan, FunctionSource, ProjectSet};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 fn call_set(call: &SetCall, row: &[Datum], evaluator: &Evaluator<'_>) -> Result<SetRows, SqlError> {
     let arguments = call

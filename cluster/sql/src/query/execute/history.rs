@@ -5,21 +5,18 @@ use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
 use pyralog_records::Operation;
+use pyralog_types::storage::{Direction, KeyRange, RowVersion};
+use pyralog_types::{Datum, SqlError, Text, Timestamp};
 
 use super::past::Past;
 use super::ranges::{Target, targets};
 use super::scan::{BATCH_ROWS_MAX, FIRST_BATCH_ROWS};
 use super::{Cursor, Outer, Row};
-use crate::character::Text;
-use crate::datetime::Timestamp;
-use crate::datum::Datum;
 use crate::expression::Evaluator;
 use crate::query::bind::CHANGE_COLUMN_COUNT;
 use crate::query::plan::{Access, Bounds, Scan};
 use crate::query::run::Run;
-use crate::query::storage::{Direction, KeyRange, RowVersion};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Versions of rows in the order of their keys, and then from the oldest to the latest one.
 pub(super) struct HistoryCursor {

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError};
+
 use super::{Cursor, Outer, Row, collect, open};
-use crate::datum::Datum;
 use crate::query::budget::Reservation;
 use crate::query::plan::{Join, JoinKind};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Rows of the right side.
 struct Right {

@@ -9,23 +9,18 @@ use std::sync::Arc;
 
 use pyralog_primitives::{LeafCount, TimestampMs};
 use pyralog_records::{ColumnValues, Operation};
+use pyralog_types::storage::{History, RowVersion, StoredRow};
+use pyralog_types::{ColumnType, Datum, SqlError, SqlState, Timestamp, decode_cell};
 
 use super::scan::{ScanCursor, corrupt, signer_datum};
 use super::{Outer, Row, collect};
-use crate::SqlState;
 use crate::catalog::{Column, RowKey, Table};
-use crate::cell::decode_cell;
-use crate::column_type::ColumnType;
-use crate::datetime::Timestamp;
-use crate::datum::Datum;
 use crate::definition::{PastColumn, PastTable};
 use crate::expression::{CastContext, Evaluator, Expression, can_convert, convert_value};
 use crate::query::budget::Reservation;
 use crate::query::plan::{Access, Bounds, SYSTEM_COLUMN_COUNT, Scan};
 use crate::query::run::Run;
-use crate::query::storage::{History, RowVersion, StoredRow};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Earlier versions of a table that a scan reads.

@@ -2,15 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::SqlState;
+use pyralog_types::storage::{Direction, KeyRange};
+use pyralog_types::{ColumnOrder, ColumnType, Datum, KeyBuilder, SqlError, SqlState, prefix_end};
+
 use crate::catalog::{IndexTerm, RowKey, Table, index_prefix, row_prefix};
-use crate::column_type::ColumnType;
-use crate::datum::Datum;
 use crate::expression::Evaluator;
-use crate::key::{ColumnOrder, KeyBuilder, prefix_end};
 use crate::query::plan::{Access, Bounds, KeyValue, Scan};
-use crate::query::storage::{Direction, KeyRange};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Mark of values in a key, and the one after it.

@@ -4,21 +4,18 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use pyralog_records::ColumnValues;
+use pyralog_types::storage::{Direction, KeyRange, StoredRow};
+use pyralog_types::{Datum, SqlError, SqlState, decode_cell};
 
 use super::past::{Past, sorted_rows};
 use super::ranges::{Target, column_type, targets};
 use super::{Cursor, Outer, Row};
-use crate::SqlState;
 use crate::catalog::SystemRows;
-use crate::cell::decode_cell;
-use crate::datum::Datum;
 use crate::expression::Evaluator;
 use crate::query::budget::Reservation;
 use crate::query::plan::{RowVersions, SYSTEM_COLUMN_COUNT, Scan, VirtualScan};
 use crate::query::run::Run;
-use crate::query::storage::{Direction, KeyRange, StorageError, StoredRow};
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Rows that the first read of a scan returns at most, so that `LIMIT 1` reads little.
 pub(super) const FIRST_BATCH_ROWS: usize = 16;
@@ -43,12 +40,6 @@ pub(super) struct ScanCursor {
     memory: Option<Reservation>,
 }
 
-impl From<StorageError> for SqlError {
-    fn from(error: StorageError) -> Self {
-        Self::new(SqlState::IO_ERROR, format!("could not read a row: {error}"))
-    }
-}
-
 pub(super) fn corrupt(reason: &dyn std::fmt::Display) -> SqlError {
     SqlError::new(
         SqlState::DATA_CORRUPTED,
@@ -60,7 +51,7 @@ pub(super) fn corrupt(reason: &dyn std::fmt::Display) -> SqlError {
 pub(super) fn signer_datum(stored: StoredRow<'_>) -> Datum {
     let text = stored
         .signer
-        .and_then(|signer| crate::Text::new(signer.to_string()).ok());
+        .and_then(|signer| pyralog_types::Text::new(signer.to_string()).ok());
     text.map_or(Datum::Null, Datum::Text)
 }
 

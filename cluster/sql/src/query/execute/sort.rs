@@ -4,15 +4,14 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
+
 use super::{Cursor, Outer, Row, open};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::{Evaluator, Expression};
 use crate::query::budget::Reservation;
 use crate::query::plan::{Distinct, Limit, Sort, SortKey};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Compares the values of all keys.
 pub(super) fn compare_keys(keys: &[SortKey], one: &[Datum], two: &[Datum]) -> Ordering {

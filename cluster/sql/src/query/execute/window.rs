@@ -3,18 +3,15 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use pyralog_types::{Datum, Interval, Numeric, SqlError, SqlState};
+
 use super::sort::{compare_keys, key_values};
 use super::{Cursor, Outer, Row, collect, open};
-use crate::SqlState;
-use crate::datetime::Interval;
-use crate::datum::Datum;
 use crate::expression::{AggregateFunction, AggregateState, Evaluator, WindowCall, WindowFunction};
-use crate::numeric::Numeric;
 use crate::query::budget::Reservation;
 use crate::query::plan::{Exclusion, FrameBound, FrameUnits, WindowStep};
 use crate::query::run::Run;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 
 /// Rows with the results of window functions.
 pub(super) struct WindowCursor {
@@ -497,18 +494,18 @@ fn add_distance(value: &Datum, distance: &Datum, is_smaller: bool) -> Option<Dat
         }
         (Datum::Date(date), Datum::Interval(interval)) => date
             .to_timestamp()?
-            .add(span(interval)?)
+            .checked_add(span(interval)?)
             .map(Datum::Timestamp),
         // Only the hours of the interval count.
         (Datum::Time(time), Datum::Interval(interval)) => sum(time.get(), interval.micros),
         (Datum::Timestamp(time), Datum::Interval(interval)) => {
-            time.add(span(interval)?).map(Datum::Timestamp)
+            time.checked_add(span(interval)?).map(Datum::Timestamp)
         }
         (Datum::Timestamptz(time), Datum::Interval(interval)) => {
-            time.add(span(interval)?).map(Datum::Timestamptz)
+            time.checked_add(span(interval)?).map(Datum::Timestamptz)
         }
         (Datum::Interval(value), Datum::Interval(interval)) => {
-            value.add(span(interval)?).map(Datum::Interval)
+            value.checked_add(span(interval)?).map(Datum::Interval)
         }
         _ => None,
     }

@@ -3,8 +3,9 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
+use pyralog_types::Datum;
+
 use super::Explainer;
-use crate::datum::Datum;
 use crate::expression::{
     Aggregate, Call, CallTypes, Comparison, Expression, Operator, SetCall, Subquery, SubqueryKind,
     WindowCall, WindowFunction, quote_identifier,

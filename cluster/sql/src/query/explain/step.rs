@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::expression::{Names, Scope};
 use super::{ExplainOptions, Node};
 use crate::catalog::{IndexTerm, RowKey, Table};
@@ -11,7 +13,6 @@ use crate::query::plan::{
     Plan, RowVersions, Scan, SetOperation, SetOperator, With,
 };
 use crate::query::run::StepCounts;
-use crate::sql_error::SqlError;
 use crate::stack::with_step;
 
 /// Type of a step that reads a whole table, and the property with the name of the table.

@@ -1,6 +1,7 @@
 //! Estimates of the number of rows, from the kinds of conditions alone.
 
-use crate::datum::Datum;
+use pyralog_types::Datum;
+
 use crate::expression::Expression;
 use crate::query::execute::key_columns;
 use crate::query::plan::{Access, Bounds, JoinKind, Plan, SetOperator};

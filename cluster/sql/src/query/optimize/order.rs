@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use pyralog_types::ColumnOrder;
+
 use super::access::candidates;
 use crate::catalog::Table;
 use crate::expression::Expression;
-use crate::key::ColumnOrder;
 use crate::query::plan::{Access, Bounds, Plan, RowVersions, Scan, Sort, SortKey};
 
 /// Sorts rows, unless they come in the right order. With a limit, an index with the order is better

@@ -1,11 +1,10 @@
 //! Frames of window functions.
 
+use pyralog_types::{SqlError, SqlState};
 use sqlparser::ast::{WindowFrame, WindowFrameBound, WindowFrameUnits};
 
 use super::SortKey;
-use crate::SqlState;
 use crate::expression::{CastContext, Expression, ExpressionBinder, TypedExpression};
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
 
 /// Rows of a partition that a window function sees.

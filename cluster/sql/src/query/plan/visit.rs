@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::{Access, Bounds, FunctionSource, KeyValue, Plan, RowVersions, SortKey};
 use crate::expression::{Aggregate, Expression, SetCall, WindowCall};
 use crate::query::plan::FrameBound;
-use crate::sql_error::SqlError;
 use crate::stack::with_step;
 
 type Visit<'v> = dyn FnMut(&mut Expression) -> Result<(), SqlError> + 'v;

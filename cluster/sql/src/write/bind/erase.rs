@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use pyralog_primitives::codec::List;
+use pyralog_types::command::ErasedContent;
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::With;
 
 use super::{Bound, BoundCommand, BoundErasure, bind_in, bind_update, parse_item, table_text};
-use crate::SqlState;
 use crate::catalog::RowKey;
-use crate::command::ErasedContent;
-use crate::datum::Datum;
 use crate::expression::Expression;
 use crate::expression::bind::Clause;
 use crate::query::{BoundQuery, CHANGE_COLUMN_COUNT, Context, Plan, Scope, optimize_bounded};
-use crate::sql_error::SqlError;
 use crate::syntax::{Assignment, Delete, Update, parse_expression};
 use crate::write::rules::TableRules;
 

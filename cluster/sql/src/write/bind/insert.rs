@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::{Datum, SqlError, SqlState};
 use sqlparser::ast::{Expr, Query, SetExpr, With};
 use sqlparser::tokenizer::Span;
 
@@ -10,17 +11,14 @@ use super::{
     Bound, BoundCommand, bind_assignments, bind_in, default_marker, find_column, find_located,
     generated_error, is_default,
 };
-use crate::SqlState;
 use crate::catalog::{ConstraintKind, Generation, IndexTerm, Name, Privileges, RowKey, Table};
-use crate::datum::Datum;
 use crate::expression::bind::Clause;
 use crate::expression::{Expression, TypedExpression};
-use crate::position::{Located, span};
+use crate::position::{Locate as _, Located, span};
 use crate::query::{
     AssignmentTarget, BoundQuery, Context, Plan, SYSTEM_COLUMN_COUNT, Scope, ScopeColumn,
     ScopeRelation, Values, optimize_bounded, optimize_expression, table_columns,
 };
-use crate::sql_error::SqlError;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::syntax::{ConflictTarget, Insert, InsertSource, OnConflict, Overriding};
 use crate::write::rules::{DefaultRule, TableRules};

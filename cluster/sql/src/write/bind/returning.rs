@@ -1,11 +1,11 @@
 //! `RETURNING`
 
+use pyralog_types::SqlError;
 use sqlparser::ast::SelectItem;
 
 use crate::expression::Expression;
 use crate::expression::bind::{Clause, Collected, ExpressionBinder};
 use crate::query::{Context, OutputColumn, Scope, bind_columns, optimize_expression};
-use crate::sql_error::SqlError;
 
 /// Values that a statement returns for each row.
 #[derive(Clone, Debug)]

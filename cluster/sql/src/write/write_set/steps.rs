@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
+use pyralog_types::command::ErasedContent;
 
 use super::temporary::is_temporary;
 use super::{Savepoint, Undo, WriteSet};
 use crate::catalog::Catalog;
-use crate::command::ErasedContent;
 use crate::shared::Definition;
 
 /// Definition with the row changes between the previous one and it.

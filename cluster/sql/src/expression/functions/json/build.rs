@@ -1,17 +1,13 @@
 //! Conversion of values to `json` and `jsonb`, and their construction from parts.
 
+use pyralog_types::{Datum, Jsonb, JsonbNumber, Numeric, SqlError, SqlState, Text, offset_text};
+
 use super::{jsonb, jsonb_datum, new_array, new_object};
-use crate::datetime::offset_text;
-use crate::datum::Datum;
 use crate::expression::convert::{new_text, output_text};
 use crate::expression::evaluate::Invocation;
 use crate::expression::functions::{text, text_datum, unexpected, variadic};
-use crate::jsonb::{Jsonb, JsonbNumber};
-use crate::numeric::Numeric;
 use crate::session::Environment;
-use crate::sql_error::SqlError;
 use crate::sql_type::SqlType;
-use crate::{SqlState, Text};
 
 type Outcome = Result<Datum, SqlError>;
 

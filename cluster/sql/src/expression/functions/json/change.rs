@@ -1,13 +1,11 @@
 //! Changes of parts of a `jsonb` value.
 
+use pyralog_types::{Datum, Jsonb, SqlError, SqlState};
+
 use super::{item_index, jsonb, jsonb_datum, new_array, new_object};
-use crate::SqlState;
-use crate::datum::Datum;
 use crate::expression::convert::new_text;
 use crate::expression::functions::array::array;
 use crate::expression::functions::{integer, text};
-use crate::jsonb::Jsonb;
-use crate::sql_error::SqlError;
 
 type Outcome = Result<Datum, SqlError>;
 

@@ -1,7 +1,6 @@
 //! Access to `json`, which keeps the text of a value with its blanks, order and repeated keys.
 
-use crate::jsonb::Jsonb;
-use crate::sql_error::SqlError;
+use pyralog_types::{Jsonb, SqlError};
 
 /// Value of a JSON text, divided once.
 pub(super) enum JsonText<'text> {

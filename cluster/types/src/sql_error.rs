@@ -1,9 +1,10 @@
 //! Errors of statements, as a client receives them.
 
 use std::fmt;
+use std::sync::Arc;
 
+use crate::character::Text;
 use crate::error::{InputError, SqlState};
-use crate::position::Place;
 
 /// Error of a statement: an SQLSTATE and PostgreSQL's message.
 #[derive(Clone, PartialEq, Eq)]
@@ -17,7 +18,7 @@ struct Fields {
     detail: Option<String>,
     hint: Option<String>,
     object: ErrorObject,
-    place: Place,
+    place: ErrorPlace,
 }
 
 /// Object that an error is about, for programs that evaluate errors.
@@ -31,6 +32,29 @@ pub struct ErrorObject {
     pub column: Option<String>,
     /// Constraint.
     pub constraint: Option<String>,
+}
+
+/// Place of an error in the text of the client.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum ErrorPlace {
+    /// No position is known.
+    #[default]
+    Unknown,
+    /// Position.
+    At(usize),
+    /// Part of the statement whose position is to be found.
+    Part(StatementPart),
+}
+
+/// Part of a statement that an error is about, where the binder does not know its position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StatementPart {
+    /// Literal with this text.
+    Literal(Text),
+    /// Column of a relation, outside of aggregate functions.
+    Column(Arc<str>, Arc<str>),
+    /// Item of the outermost `SELECT`, from 0.
+    Item(usize),
 }
 
 macro_rules! sql_states {
@@ -65,6 +89,8 @@ sql_states! {
     FEATURE_NOT_SUPPORTED = "0A000";
     /// `cardinality_violation`
     CARDINALITY_VIOLATION = "21000";
+    /// `data_exception`
+    DATA_EXCEPTION = "22000";
     /// `string_data_right_truncation`
     STRING_TRUNCATION = "22001";
     /// `numeric_value_out_of_range`
@@ -234,7 +260,7 @@ impl SqlError {
             detail: None,
             hint: None,
             object: ErrorObject::default(),
-            place: Place::default(),
+            place: ErrorPlace::default(),
         }))
     }
 
@@ -266,7 +292,7 @@ impl SqlError {
     }
 
     /// Creates the error for a result that its type cannot hold.
-    pub(crate) fn out_of_range(type_name: &str) -> Self {
+    pub fn out_of_range(type_name: &str) -> Self {
         Self::new(SqlState::NUMERIC_RANGE, format!("{type_name} out of range"))
     }
 
@@ -303,16 +329,41 @@ impl SqlError {
     /// Returns the position in the text of the client: a count of characters that starts at 1.
     pub fn position(&self) -> Option<usize> {
         match self.0.place {
-            Place::At(position) => Some(position),
+            ErrorPlace::At(position) => Some(position),
             _ => None,
         }
     }
 
-    pub(crate) fn place(&self) -> &Place {
+    /// Sets the position, unless there is one.
+    ///
+    /// Bare integer: a count of characters, as the spans of the parser hold it; 0 is no position.
+    #[must_use]
+    pub fn at_position(mut self, position: u64) -> Self {
+        if *self.place() == ErrorPlace::Unknown
+            && let Ok(position) = usize::try_from(position)
+            && position > 0
+        {
+            *self.place_mut() = ErrorPlace::At(position);
+        }
+        self
+    }
+
+    /// Names the part of the statement that the error is about, so that the binder can find its position.
+    #[must_use]
+    pub fn about(mut self, part: StatementPart) -> Self {
+        if *self.place() == ErrorPlace::Unknown {
+            *self.place_mut() = ErrorPlace::Part(part);
+        }
+        self
+    }
+
+    /// Returns the place in the text of the client.
+    pub fn place(&self) -> &ErrorPlace {
         &self.0.place
     }
 
-    pub(crate) fn place_mut(&mut self) -> &mut Place {
+    /// Returns the place, to change it.
+    pub fn place_mut(&mut self) -> &mut ErrorPlace {
         &mut self.0.place
     }
 }

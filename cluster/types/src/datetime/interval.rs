@@ -19,7 +19,7 @@ pub struct Interval {
 
 impl Interval {
     /// Returns the microseconds that define the order.
-    pub(crate) fn comparable_micros(self) -> i128 {
+    pub fn comparable_micros(self) -> i128 {
         let days = i64::from(self.months) * 30 + i64::from(self.days);
         i128::from(days) * i128::from(MICROS_PER_DAY) + i128::from(self.micros)
     }

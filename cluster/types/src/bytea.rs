@@ -5,7 +5,7 @@ use std::fmt;
 use crate::error::InputError;
 
 /// Parses a byte string.
-pub(crate) fn parse_bytea(text: &str) -> Result<Vec<u8>, InputError> {
+pub fn parse_bytea(text: &str) -> Result<Vec<u8>, InputError> {
     match text.strip_prefix("\\x") {
         Some(digits) => parse_hex(digits),
         None => parse_escapes(text.as_bytes()).ok_or_else(|| InputError::syntax("bytea", text)),

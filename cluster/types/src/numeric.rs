@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use num_bigint::BigInt;
 
-pub(crate) use self::arithmetic::DivisionError;
+pub use self::arithmetic::DivisionError;
 pub(crate) use self::digits::Digits;
 use crate::error::InputError;
 use crate::modifier::NumericModifier;
@@ -89,6 +89,14 @@ impl Numeric {
                 Ok(Self(Repr::Small { unscaled, scale }))
             }
             _ => Err(NumericOverflow),
+        }
+    }
+
+    /// Returns the unscaled integer and the scale, if the number is finite and the integer fits.
+    pub fn unscaled(&self) -> Option<(i128, u16)> {
+        match self.0 {
+            Repr::Small { unscaled, scale } => Some((unscaled.get(), scale)),
+            _ => None,
         }
     }
 

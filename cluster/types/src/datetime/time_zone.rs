@@ -105,7 +105,7 @@ impl TimeZone {
     }
 
     /// Returns the seconds east of UTC at a time.
-    pub(crate) fn offset_seconds(&self, time: Timestamp) -> i32 {
+    pub fn offset_seconds(&self, time: Timestamp) -> i32 {
         match &self.0 {
             Rules::Utc => 0,
             Rules::Fixed(seconds, _) => *seconds,
@@ -116,7 +116,7 @@ impl TimeZone {
     }
 
     /// Returns the abbreviation at a time.
-    pub(crate) fn abbreviation(&self, time: Timestamp) -> String {
+    pub fn abbreviation(&self, time: Timestamp) -> String {
         match &self.0 {
             Rules::Utc => "UTC".to_owned(),
             Rules::Fixed(_, name) => name.to_string(),
@@ -146,7 +146,7 @@ impl TimeZone {
     }
 
     /// Converts a time to the local one.
-    pub(crate) fn to_local(&self, time: Timestamp) -> Option<Timestamp> {
+    pub fn to_local(&self, time: Timestamp) -> Option<Timestamp> {
         if !time.is_finite() {
             return Some(time);
         }
@@ -156,7 +156,7 @@ impl TimeZone {
 
     /// Converts a local time. One that a transition skips is read with the offset before it, and
     /// one that occurs twice is the second.
-    pub(crate) fn to_utc(&self, local: Timestamp) -> Option<Timestamp> {
+    pub fn to_utc(&self, local: Timestamp) -> Option<Timestamp> {
         if !local.is_finite() {
             return Some(local);
         }
@@ -201,7 +201,7 @@ impl fmt::Display for TimeZone {
 }
 
 /// Returns the suffix of a timestamp with an offset: `+02`, `-03:30`.
-pub(crate) fn offset_text(seconds: i32) -> String {
+pub fn offset_text(seconds: i32) -> String {
     let sign = if seconds < 0 { '-' } else { '+' };
     let (hours, minutes, seconds) = (
         seconds.abs() / 3_600,

@@ -1,7 +1,7 @@
 //! Order of keys compared with that of the crate `memcomparable`.
 
 use proptest::prelude::*;
-use pyralog_sql::{ColumnOrder, ColumnType, Datum, IndexId, KeyBuilder};
+use pyralog_types::{ColumnOrder, ColumnType, Datum, IndexId, KeyBuilder};
 
 use crate::samples::datums;
 

@@ -18,8 +18,10 @@ pub(super) const GROUP_DIGITS: i64 = 4;
 
 /// Error of a division.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DivisionError {
+pub enum DivisionError {
+    /// The divisor is zero.
     Zero,
+    /// The result has too many digits.
     Overflow,
 }
 
@@ -101,12 +103,12 @@ impl Numeric {
     }
 
     /// Reports whether the number is zero.
-    pub(crate) fn is_zero(&self) -> bool {
+    pub fn is_zero(&self) -> bool {
         matches!(&self.0, Repr::Small { unscaled, .. } if unscaled.get() == 0)
     }
 
     /// Reports whether the number is less than zero.
-    pub(crate) fn is_negative(&self) -> bool {
+    pub fn is_negative(&self) -> bool {
         match &self.0 {
             Repr::NegativeInfinity => true,
             Repr::Small { unscaled, .. } => unscaled.get() < 0,
@@ -116,7 +118,8 @@ impl Numeric {
     }
 
     /// Returns the number with the other sign.
-    pub(crate) fn negate(&self) -> Self {
+    #[must_use]
+    pub fn negate(&self) -> Self {
         match &self.0 {
             Repr::NegativeInfinity => Self::INFINITY,
             Repr::Infinity => Self::NEGATIVE_INFINITY,
@@ -131,7 +134,8 @@ impl Numeric {
     }
 
     /// Returns the absolute value.
-    pub(crate) fn abs(&self) -> Self {
+    #[must_use]
+    pub fn abs(&self) -> Self {
         if self.is_negative() {
             self.negate()
         } else {
@@ -140,7 +144,8 @@ impl Numeric {
     }
 
     /// Returns −1, 0 or 1.
-    pub(crate) fn sign(&self) -> Self {
+    #[must_use]
+    pub fn sign(&self) -> Self {
         match (self.0.is_nan(), self.is_negative(), self.is_zero()) {
             (true, ..) => Self::NAN,
             (_, true, _) => Self::from(-1),
@@ -149,7 +154,7 @@ impl Numeric {
     }
 
     /// Adds two numbers.
-    pub(crate) fn add(&self, other: &Self) -> Result<Self, NumericOverflow> {
+    pub fn add(&self, other: &Self) -> Result<Self, NumericOverflow> {
         if let Some((one, two, scale)) = self.aligned(other)
             && let Some(sum) = one.checked_add(two).and_then(Unscaled::new)
         {
@@ -176,7 +181,7 @@ impl Numeric {
     }
 
     /// Subtracts a number.
-    pub(crate) fn subtract(&self, other: &Self) -> Result<Self, NumericOverflow> {
+    pub fn subtract(&self, other: &Self) -> Result<Self, NumericOverflow> {
         self.add(&other.negate())
     }
 
@@ -201,7 +206,7 @@ impl Numeric {
     }
 
     /// Multiplies two numbers.
-    pub(crate) fn multiply(&self, other: &Self) -> Result<Self, NumericOverflow> {
+    pub fn multiply(&self, other: &Self) -> Result<Self, NumericOverflow> {
         if let (
             Repr::Small { unscaled, scale },
             Repr::Small {
@@ -236,7 +241,7 @@ impl Numeric {
     }
 
     /// Divides by a number.
-    pub(crate) fn divide(&self, divisor: &Self) -> Result<Self, DivisionError> {
+    pub fn divide(&self, divisor: &Self) -> Result<Self, DivisionError> {
         if let Some(result) = self.divide_special(divisor)? {
             return Ok(result);
         }
@@ -306,7 +311,7 @@ impl Numeric {
     }
 
     /// Returns the integral part of the quotient.
-    pub(crate) fn divide_truncated(&self, divisor: &Self) -> Result<Self, DivisionError> {
+    pub fn divide_truncated(&self, divisor: &Self) -> Result<Self, DivisionError> {
         if let Some(result) = self.divide_special(divisor)? {
             return Ok(result);
         }
@@ -315,7 +320,7 @@ impl Numeric {
     }
 
     /// Returns the remainder of the division, which has the sign of the dividend.
-    pub(crate) fn remainder(&self, divisor: &Self) -> Result<Self, DivisionError> {
+    pub fn remainder(&self, divisor: &Self) -> Result<Self, DivisionError> {
         if self.0.is_nan() || divisor.0.is_nan() {
             return Ok(Self::NAN);
         }
@@ -344,7 +349,7 @@ impl Numeric {
     }
 
     /// Rounds to a number of digits after the decimal point; halves away from zero.
-    pub(crate) fn round(&self, scale: i64) -> Result<Self, NumericOverflow> {
+    pub fn round(&self, scale: i64) -> Result<Self, NumericOverflow> {
         let scale = scale.clamp(-2_000, 2_000);
         let Some(mut digits) = Digits::of(self) else {
             return Ok(self.clone());
@@ -354,7 +359,7 @@ impl Numeric {
     }
 
     /// Removes the digits after a number of them after the decimal point.
-    pub(crate) fn truncate(&self, scale: i64) -> Result<Self, NumericOverflow> {
+    pub fn truncate(&self, scale: i64) -> Result<Self, NumericOverflow> {
         let scale = scale.clamp(-2_000, 2_000);
         let Some(digits) = Digits::of(self) else {
             return Ok(self.clone());
@@ -365,7 +370,7 @@ impl Numeric {
     }
 
     /// Rounds down.
-    pub(crate) fn floor(&self) -> Result<Self, NumericOverflow> {
+    pub fn floor(&self) -> Result<Self, NumericOverflow> {
         let truncated = self.truncate(0)?;
         if self.is_negative() && truncated != *self {
             truncated.subtract(&Self::from(1))
@@ -375,12 +380,12 @@ impl Numeric {
     }
 
     /// Rounds up.
-    pub(crate) fn ceil(&self) -> Result<Self, NumericOverflow> {
+    pub fn ceil(&self) -> Result<Self, NumericOverflow> {
         Ok(self.negate().floor()?.negate())
     }
 
     /// Returns the smallest scale that shows all digits.
-    pub(crate) fn min_scale(&self) -> Option<u16> {
+    pub fn min_scale(&self) -> Option<u16> {
         let digits = Digits::of(self)?;
         let length = i64::try_from(digits.digits().len()).unwrap_or(i64::MAX);
         let scale = (length - digits.exponent()).max(0);
@@ -388,7 +393,7 @@ impl Numeric {
     }
 
     /// Returns the number without trailing zeros after the decimal point.
-    pub(crate) fn trim_scale(&self) -> Result<Self, NumericOverflow> {
+    pub fn trim_scale(&self) -> Result<Self, NumericOverflow> {
         match self.min_scale() {
             Some(scale) => self.round(scale.into()),
             None => Ok(self.clone()),
@@ -396,7 +401,7 @@ impl Numeric {
     }
 
     /// Returns the greatest common divisor of the unscaled numbers.
-    pub(crate) fn greatest_common_divisor(&self, other: &Self) -> Result<Self, NumericOverflow> {
+    pub fn greatest_common_divisor(&self, other: &Self) -> Result<Self, NumericOverflow> {
         if !self.is_finite() || !other.is_finite() {
             return Ok(Self::NAN);
         }
@@ -413,7 +418,7 @@ impl Numeric {
     }
 
     /// Returns the memory of the number outside of the value itself.
-    pub(crate) fn heap_bytes(&self) -> usize {
+    pub fn heap_bytes(&self) -> usize {
         match &self.0 {
             Repr::Large(large) => usize::try_from(large.coefficient.bits() / 8).unwrap_or(0),
             _ => 0,
@@ -421,7 +426,7 @@ impl Numeric {
     }
 
     /// Returns the nearest integer, halves away from zero; `None` if it is not an `i64`.
-    pub(crate) fn to_i64(&self) -> Option<i64> {
+    pub fn to_i64(&self) -> Option<i64> {
         if let Repr::Small { unscaled, scale: 0 } = &self.0 {
             return i64::try_from(unscaled.get()).ok();
         }
@@ -435,7 +440,7 @@ impl Numeric {
         clippy::cast_precision_loss,
         reason = "integers below 2^53 and powers of ten up to 10^22 are exact"
     )]
-    pub(crate) fn to_f64(&self) -> f64 {
+    pub fn to_f64(&self) -> f64 {
         match &self.0 {
             Repr::NaN => f64::NAN,
             Repr::Infinity => f64::INFINITY,
@@ -450,7 +455,7 @@ impl Numeric {
     }
 
     /// Converts a floating-point number, of which `digits` significant digits count.
-    pub(crate) fn from_f64(number: f64, digits: usize) -> Self {
+    pub fn from_f64(number: f64, digits: usize) -> Self {
         if !number.is_finite() {
             return match (number.is_nan(), number > 0.0) {
                 (true, _) => Self::NAN,

@@ -13,7 +13,7 @@ pub(crate) fn is_space(character: char) -> bool {
 }
 
 /// Parses an integer between `min` and `max`.
-pub(crate) fn parse_integer(
+pub fn parse_integer(
     text: &str,
     type_name: &'static str,
     min: i64,

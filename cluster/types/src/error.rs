@@ -134,7 +134,8 @@ impl InputError {
         })
     }
 
-    pub(crate) fn syntax(type_name: &'static str, input: &str) -> Self {
+    /// Creates the error for a text that is no value of a type.
+    pub fn syntax(type_name: &'static str, input: &str) -> Self {
         Self::Syntax {
             type_name,
             input: Excerpt::new(input),
@@ -155,7 +156,7 @@ pub struct Excerpt(Box<str>);
 
 impl Excerpt {
     /// Keeps the first 200 characters, so that an error does not copy a large value.
-    pub(crate) fn new(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         let end = text
             .char_indices()
             .nth(200)

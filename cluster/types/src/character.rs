@@ -73,7 +73,7 @@ fn cut(text: &str, limit: usize) -> Option<&str> {
 }
 
 /// Returns the part of a `char(n)` that counts in comparisons.
-pub(crate) fn without_padding(text: &str) -> &str {
+pub fn without_padding(text: &str) -> &str {
     text.trim_end_matches(' ')
 }
 

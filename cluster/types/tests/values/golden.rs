@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use pyralog_sql::{ColumnOrder, ColumnType, IndexId, KeyBuilder, decode_cell, encode_cell};
+use pyralog_types::{ColumnOrder, ColumnType, IndexId, KeyBuilder, decode_cell, encode_cell};
 
 use crate::samples::column_types;
 

@@ -109,14 +109,14 @@ impl Precision {
 
 impl Numeric {
     /// Returns the product of the numbers from 1.
-    pub(crate) fn factorial(number: u32) -> Result<Self, NumericOverflow> {
+    pub fn factorial(number: u32) -> Result<Self, NumericOverflow> {
         let product = (2..=number).fold(BigInt::from(1), |product, factor| product * factor);
         Self::from_parts(&product, 0)
     }
 
     /// Returns the variance or standard deviation of numbers from their count, sum, and sum of
     /// squares.
-    pub(crate) fn variance(
+    pub fn variance(
         count: i64,
         sum: &Self,
         squares: &Self,
@@ -142,7 +142,7 @@ impl Numeric {
     }
 
     /// Returns the square root of a number that is not negative.
-    pub(crate) fn sqrt(&self) -> Result<Self, NumericOverflow> {
+    pub fn sqrt(&self) -> Result<Self, NumericOverflow> {
         let Some((unscaled, scale)) = self.to_parts() else {
             return Ok(self.clone());
         };
@@ -167,7 +167,7 @@ impl Numeric {
     }
 
     /// Returns e to the power of the number.
-    pub(crate) fn exp(&self) -> Result<Self, NumericOverflow> {
+    pub fn exp(&self) -> Result<Self, NumericOverflow> {
         if !self.is_finite() {
             let is_zero = *self == Self::NEGATIVE_INFINITY;
             return Ok(if is_zero { Self::from(0) } else { self.clone() });
@@ -195,7 +195,7 @@ impl Numeric {
     }
 
     /// Returns the natural logarithm of a positive number.
-    pub(crate) fn ln(&self) -> Result<Self, NumericOverflow> {
+    pub fn ln(&self) -> Result<Self, NumericOverflow> {
         if !self.is_finite() {
             return Ok(self.clone());
         }
@@ -262,7 +262,7 @@ impl Numeric {
     }
 
     /// Returns the logarithm of a positive number to a positive base other than 1.
-    pub(crate) fn log(&self, base: &Self) -> Result<Self, NumericOverflow> {
+    pub fn log(&self, base: &Self) -> Result<Self, NumericOverflow> {
         if !self.is_finite() || !base.is_finite() {
             return Ok(match (self.is_finite(), base.is_finite()) {
                 _ if *self == Self::NAN || *base == Self::NAN => Self::NAN,
@@ -284,7 +284,7 @@ impl Numeric {
 
     /// Returns the number to the power of another. The caller has checked that the result is a
     /// real number.
-    pub(crate) fn power(&self, exponent: &Self) -> Result<Self, NumericOverflow> {
+    pub fn power(&self, exponent: &Self) -> Result<Self, NumericOverflow> {
         let integer = exponent.truncate(0)?;
         if integer == *exponent
             && let Some(integer) = integer

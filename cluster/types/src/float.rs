@@ -39,7 +39,7 @@ pub(crate) fn compare_floats(one: f64, two: f64) -> Ordering {
 }
 
 /// Parses a `real`.
-pub(crate) fn parse_float4(text: &str) -> Result<f32, InputError> {
+pub fn parse_float4(text: &str) -> Result<f32, InputError> {
     let number: f32 = trim(text)
         .parse()
         .map_err(|_| InputError::syntax("real", text))?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use pyralog_sql::{
+use pyralog_types::{
     Array, CharacterLimit, ColumnType, Date, Datum, Dimension, ElementType, EnumType, Interval,
     Jsonb, JsonbArray, JsonbNumber, JsonbObject, Numeric, Text, Time, Timestamp, Uuid,
 };

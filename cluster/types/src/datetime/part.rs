@@ -10,7 +10,8 @@ use crate::numeric::Numeric;
 
 /// Part of a date, time or interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
+#[expect(missing_docs, reason = "the names are those of `extract`")]
+pub enum Part {
     Microseconds,
     Milliseconds,
     Second,
@@ -37,14 +38,16 @@ pub(crate) enum Part {
 
 /// Reason why a value has no such part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PartError {
+pub enum PartError {
+    /// The type has no such part.
     Unsupported,
+    /// The result does not fit its type.
     OutOfRange,
 }
 
 impl Part {
     /// Finds a part by its name or abbreviation.
-    pub(crate) fn find(name: &str) -> Option<Self> {
+    pub fn find(name: &str) -> Option<Self> {
         Some(match name.to_ascii_lowercase().as_str() {
             "us" | "usec" | "usecs" | "usecond" | "useconds" | "microsecond" | "microseconds"
             | "microsecon" => Self::Microseconds,
@@ -183,7 +186,7 @@ fn infinite_part(part: Part, is_positive: bool) -> Option<Numeric> {
 
 impl Date {
     /// Returns a part; `None` if an infinite date has no such value.
-    pub(crate) fn part(self, part: Part) -> Result<Option<Numeric>, PartError> {
+    pub fn part(self, part: Part) -> Result<Option<Numeric>, PartError> {
         let date = Civil::from_days(self.get().into());
         let value = match part {
             Part::Epoch => i64::from(self.get()) * 86_400,
@@ -200,7 +203,7 @@ impl Date {
 
 impl Time {
     /// Returns a part.
-    pub(crate) fn part(self, part: Part) -> Result<Numeric, PartError> {
+    pub fn part(self, part: Part) -> Result<Numeric, PartError> {
         if part == Part::Epoch {
             return Ok(scaled(self.get(), 6));
         }
@@ -210,7 +213,7 @@ impl Time {
 
 impl Timestamp {
     /// Returns a part of a local time; `None` if an infinite one has no such value.
-    pub(crate) fn part(self, part: Part) -> Result<Option<Numeric>, PartError> {
+    pub fn part(self, part: Part) -> Result<Option<Numeric>, PartError> {
         let is_unsupported = matches!(
             part,
             Part::Timezone | Part::TimezoneHour | Part::TimezoneMinute
@@ -238,7 +241,7 @@ impl Timestamp {
     }
 
     /// Like [`Self::part`], in a time zone.
-    pub(crate) fn part_in(self, part: Part, zone: &TimeZone) -> Result<Option<Numeric>, PartError> {
+    pub fn part_in(self, part: Part, zone: &TimeZone) -> Result<Option<Numeric>, PartError> {
         let offset = i64::from(zone.offset_seconds(self));
         let value = match part {
             Part::Timezone => offset,
@@ -254,7 +257,7 @@ impl Timestamp {
     }
 
     /// Removes everything smaller than a part.
-    pub(crate) fn truncate(self, part: Part) -> Result<Self, PartError> {
+    pub fn truncate(self, part: Part) -> Result<Self, PartError> {
         if !self.is_finite() {
             return Ok(self);
         }
@@ -287,7 +290,7 @@ impl Timestamp {
     }
 
     /// Like [`Self::truncate`], in a time zone.
-    pub(crate) fn truncate_in(self, part: Part, zone: &TimeZone) -> Result<Self, PartError> {
+    pub fn truncate_in(self, part: Part, zone: &TimeZone) -> Result<Self, PartError> {
         if !self.is_finite() {
             return Ok(self);
         }
@@ -304,7 +307,7 @@ impl Timestamp {
 
     /// Returns the start of the interval in which the time lies, if intervals of `stride` begin
     /// at `origin`.
-    pub(crate) fn bin(self, stride: i64, origin: Self) -> Option<Self> {
+    pub fn bin(self, stride: i64, origin: Self) -> Option<Self> {
         if !self.is_finite() {
             return Some(self);
         }
@@ -328,7 +331,7 @@ fn first_year(year: i64, length: i64) -> i64 {
 
 impl Interval {
     /// Returns a part.
-    pub(crate) fn part(self, part: Part) -> Result<Numeric, PartError> {
+    pub fn part(self, part: Part) -> Result<Numeric, PartError> {
         let (years, months) = (i64::from(self.months / 12), i64::from(self.months % 12));
         let value = match part {
             Part::Day => self.days.into(),
@@ -351,7 +354,7 @@ impl Interval {
     }
 
     /// Removes everything smaller than a part.
-    pub(crate) fn truncate(self, part: Part) -> Result<Self, PartError> {
+    pub fn truncate(self, part: Part) -> Result<Self, PartError> {
         let months = |unit: i32| Self {
             months: self.months / unit * unit,
             days: 0,

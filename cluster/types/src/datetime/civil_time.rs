@@ -8,16 +8,21 @@ type ClockParts = (i64, i64, i64, i64);
 
 /// Date and time in parts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CivilTime {
+pub struct CivilTime {
     /// Year; 0 is 1 BC.
-    pub(crate) year: i64,
-    pub(crate) month: i64,
-    pub(crate) day: i64,
-    pub(crate) hour: i64,
-    pub(crate) minute: i64,
-    pub(crate) second: i64,
+    pub year: i64,
+    /// Month, from 1.
+    pub month: i64,
+    /// Day of the month, from 1.
+    pub day: i64,
+    /// Hour.
+    pub hour: i64,
+    /// Minute.
+    pub minute: i64,
+    /// Whole seconds.
+    pub second: i64,
     /// Microseconds of the second.
-    pub(crate) micros: i64,
+    pub micros: i64,
 }
 
 impl CivilTime {
@@ -34,13 +39,13 @@ impl CivilTime {
     }
 
     /// Returns the parts of a finite timestamp.
-    pub(crate) fn of(timestamp: Timestamp) -> Self {
+    pub fn of(timestamp: Timestamp) -> Self {
         let (date, micros) = timestamp.to_civil();
         Self::new(date, micros)
     }
 
     /// Returns the parts of an interval.
-    pub(crate) fn of_interval(interval: Interval) -> Self {
+    pub fn of_interval(interval: Interval) -> Self {
         let date = Civil {
             year: (interval.months / 12).into(),
             month: (interval.months % 12).into(),
@@ -58,12 +63,12 @@ impl CivilTime {
     }
 
     /// Returns the day of the week, from Sunday.
-    pub(crate) fn day_of_week(&self) -> i64 {
+    pub fn day_of_week(&self) -> i64 {
         self.date().day_of_week()
     }
 
     /// Returns the day of the year; for an interval, its days.
-    pub(crate) fn day_of_year(&self, is_interval: bool) -> i64 {
+    pub fn day_of_year(&self, is_interval: bool) -> i64 {
         if is_interval {
             // PostgreSQL counts 365.25 days for a year and 30 for a month.
             self.year * 1_461 / 4 + self.month * 30 + self.day
@@ -73,17 +78,17 @@ impl CivilTime {
     }
 
     /// Returns the year and week of ISO 8601.
-    pub(crate) fn iso_week(&self) -> (i64, i64) {
+    pub fn iso_week(&self) -> (i64, i64) {
         self.date().iso_week()
     }
 
     /// Returns the day of the year of ISO 8601.
-    pub(crate) fn iso_day_of_year(&self) -> i64 {
+    pub fn iso_day_of_year(&self) -> i64 {
         (self.iso_week().1 - 1) * 7 + (self.day_of_week() + 6) % 7 + 1
     }
 
     /// Returns the Julian day.
-    pub(crate) fn julian_day(&self) -> i64 {
+    pub fn julian_day(&self) -> i64 {
         self.date().days() - super::DAY_MIN
     }
 
@@ -99,12 +104,7 @@ impl CivilTime {
     }
 
     /// Returns the time on a day of the calendar.
-    pub(crate) fn from_date(
-        year: i64,
-        month: i64,
-        day: i64,
-        time: ClockParts,
-    ) -> Option<Timestamp> {
+    pub fn from_date(year: i64, month: i64, day: i64, time: ClockParts) -> Option<Timestamp> {
         let date = Civil { year, month, day };
         let is_valid = year.abs() < 10_000_000
             && (1..=12).contains(&month)
@@ -114,7 +114,7 @@ impl CivilTime {
     }
 
     /// Returns the time on a Julian day.
-    pub(crate) fn from_julian_day(day: i64, time: ClockParts) -> Option<Timestamp> {
+    pub fn from_julian_day(day: i64, time: ClockParts) -> Option<Timestamp> {
         let is_valid = (0..3_000_000_000).contains(&day);
         is_valid.then_some(())?;
         Self::from_days(day + super::DAY_MIN, time)
@@ -122,7 +122,7 @@ impl CivilTime {
 
     /// Returns the time on a day of a week. Other weeks than those of ISO 8601 begin on the first
     /// day of the year.
-    pub(crate) fn from_week(
+    pub fn from_week(
         year: i64,
         week: i64,
         day: i64,
@@ -141,7 +141,7 @@ impl CivilTime {
     }
 
     /// Returns the time on a day of the year.
-    pub(crate) fn from_day_of_year(
+    pub fn from_day_of_year(
         year: i64,
         day: i64,
         is_iso: bool,

@@ -102,7 +102,7 @@ impl JsonbObject {
 }
 
 /// Compares keys in the order in which an object stores them.
-pub(crate) fn compare_stored_keys(one: &str, two: &str) -> Ordering {
+pub fn compare_stored_keys(one: &str, two: &str) -> Ordering {
     one.len().cmp(&two.len()).then_with(|| one.cmp(two))
 }
 

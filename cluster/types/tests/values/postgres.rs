@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use pyralog_sql::{
+use pyralog_types::{
     CharacterLimit, ColumnOrder, ColumnType, Datum, ElementType, EnumLabel, EnumType, IndexId,
     KeyBuilder, NumericModifier, SecondsPrecision, Text, decode_cell, encode_cell,
 };

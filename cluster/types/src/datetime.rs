@@ -19,13 +19,13 @@ mod zone;
 use std::fmt;
 
 use self::calendar::Civil;
-pub(crate) use self::civil_time::CivilTime;
+pub use self::civil_time::CivilTime;
 use self::decode::{InputZone, Mode};
 use self::fields::DatetimeError;
 pub use self::interval::Interval;
 use self::keywords::Special;
-pub(crate) use self::part::{Part, PartError};
-pub(crate) use self::time_zone::offset_text;
+pub use self::part::{Part, PartError};
+pub use self::time_zone::offset_text;
 pub use self::time_zone::{TimeZone, ZoneOffset};
 use crate::error::{Excerpt, InputError};
 use crate::modifier::SecondsPrecision;
@@ -141,7 +141,7 @@ impl Timestamp {
     }
 
     /// Parses a timestamp. Without a time zone it is in `zone`.
-    pub(crate) fn parse_with_zone(text: &str, zone: &TimeZone) -> Result<Self, InputError> {
+    pub fn parse_with_zone(text: &str, zone: &TimeZone) -> Result<Self, InputError> {
         Self::parse(text, "timestamp with time zone", Some(zone))
     }
 

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
-use pyralog_sql::{
+use pyralog_types::{
     ColumnOrder, ColumnType, Datum, IndexId, KeyBuilder, decode_cell, encode_cell, prefix_end,
     split_key_column,
 };

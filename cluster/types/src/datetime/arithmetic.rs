@@ -11,12 +11,12 @@ const SECONDS_PER_DAY: f64 = 86_400.0;
 
 impl Timestamp {
     /// Creates a finite timestamp.
-    pub(crate) fn new_finite(micros: i64) -> Option<Self> {
+    pub fn new_finite(micros: i64) -> Option<Self> {
         Self::new(micros).filter(|timestamp| timestamp.is_finite())
     }
 
     /// Reports whether the timestamp is not infinite.
-    pub(crate) fn is_finite(self) -> bool {
+    pub fn is_finite(self) -> bool {
         self != Self::INFINITY && self != Self::NEGATIVE_INFINITY
     }
 
@@ -39,7 +39,7 @@ impl Timestamp {
     }
 
     /// Adds months, then days, then the time. A day after the end of the month becomes its last.
-    pub(crate) fn add(self, interval: Interval) -> Option<Self> {
+    pub fn checked_add(self, interval: Interval) -> Option<Self> {
         if !self.is_finite() {
             return Some(self);
         }
@@ -60,8 +60,8 @@ impl Timestamp {
         Self::new_finite(sum.get().checked_add(interval.micros)?)
     }
 
-    /// Like [`Self::add`], with months and days in the local time of a zone.
-    pub(crate) fn add_in(self, interval: Interval, zone: &TimeZone) -> Option<Self> {
+    /// Like [`Self::checked_add`], with months and days in the local time of a zone.
+    pub fn add_in(self, interval: Interval, zone: &TimeZone) -> Option<Self> {
         if !self.is_finite() {
             return Some(self);
         }
@@ -71,13 +71,13 @@ impl Timestamp {
                 micros: 0,
                 ..interval
             };
-            sum = zone.to_utc(zone.to_local(self)?.add(date)?)?;
+            sum = zone.to_utc(zone.to_local(self)?.checked_add(date)?)?;
         }
         Self::new_finite(sum.get().checked_add(interval.micros)?)
     }
 
     /// Returns the days and time between two finite timestamps.
-    pub(crate) fn subtract(self, other: Self) -> Option<Interval> {
+    pub fn subtract(self, other: Self) -> Option<Interval> {
         if !self.is_finite() || !other.is_finite() {
             return None;
         }
@@ -90,7 +90,7 @@ impl Timestamp {
     }
 
     /// Returns the years, months, days and time between two finite timestamps.
-    pub(crate) fn age(self, other: Self) -> Option<Interval> {
+    pub fn age(self, other: Self) -> Option<Interval> {
         let is_negative = self < other;
         let (later, earlier) = if is_negative {
             (other, self)
@@ -124,12 +124,12 @@ impl Timestamp {
 
 impl Date {
     /// Reports whether the date is not infinite.
-    pub(crate) fn is_finite(self) -> bool {
+    pub fn is_finite(self) -> bool {
         self != Self::INFINITY && self != Self::NEGATIVE_INFINITY
     }
 
     /// Adds days. Infinite dates do not change.
-    pub(crate) fn add_days(self, days: i32) -> Option<Self> {
+    pub fn add_days(self, days: i32) -> Option<Self> {
         if !self.is_finite() {
             return Some(self);
         }
@@ -138,7 +138,7 @@ impl Date {
     }
 
     /// Returns midnight of the day.
-    pub(crate) fn to_timestamp(self) -> Option<Timestamp> {
+    pub fn to_timestamp(self) -> Option<Timestamp> {
         match self {
             Self::INFINITY => Some(Timestamp::INFINITY),
             Self::NEGATIVE_INFINITY => Some(Timestamp::NEGATIVE_INFINITY),
@@ -147,7 +147,7 @@ impl Date {
     }
 
     /// Returns the day of a timestamp.
-    pub(crate) fn from_timestamp(timestamp: Timestamp) -> Self {
+    pub fn from_timestamp(timestamp: Timestamp) -> Self {
         match timestamp {
             Timestamp::INFINITY => Self::INFINITY,
             Timestamp::NEGATIVE_INFINITY => Self::NEGATIVE_INFINITY,
@@ -161,27 +161,29 @@ impl Date {
 
 impl Time {
     /// Adds the time of an interval, and wraps at midnight.
-    pub(crate) fn add(self, interval: Interval) -> Self {
+    #[must_use]
+    pub fn wrapping_add(self, interval: Interval) -> Self {
         let micros = i128::from(self.get()) + i128::from(interval.micros);
         let micros = micros.rem_euclid(MICROS_PER_DAY.into());
         Self(i64::try_from(micros).expect("it is shorter than a day"))
     }
 
     /// Returns the time of a finite timestamp.
-    pub(crate) fn from_timestamp(timestamp: Timestamp) -> Self {
+    pub fn from_timestamp(timestamp: Timestamp) -> Self {
         Self(timestamp.get().rem_euclid(MICROS_PER_DAY))
     }
 }
 
 impl Interval {
     /// Interval without length.
-    pub(crate) const ZERO: Self = Self {
+    pub const ZERO: Self = Self {
         months: 0,
         days: 0,
         micros: 0,
     };
 
-    pub(crate) fn negate(self) -> Option<Self> {
+    /// Returns the interval with the other sign; `None` after an overflow.
+    pub fn negate(self) -> Option<Self> {
         Some(Self {
             months: self.months.checked_neg()?,
             days: self.days.checked_neg()?,
@@ -189,7 +191,8 @@ impl Interval {
         })
     }
 
-    pub(crate) fn add(self, other: Self) -> Option<Self> {
+    /// Returns the sum of each field; `None` after an overflow.
+    pub fn checked_add(self, other: Self) -> Option<Self> {
         Some(Self {
             months: self.months.checked_add(other.months)?,
             days: self.days.checked_add(other.days)?,
@@ -197,7 +200,8 @@ impl Interval {
         })
     }
 
-    pub(crate) fn subtract(self, other: Self) -> Option<Self> {
+    /// Returns the difference of each field; `None` after an overflow.
+    pub fn subtract(self, other: Self) -> Option<Self> {
         Some(Self {
             months: self.months.checked_sub(other.months)?,
             days: self.days.checked_sub(other.days)?,
@@ -206,7 +210,7 @@ impl Interval {
     }
 
     /// Multiplies by a number. Fractions of months become days, those of days become time.
-    pub(crate) fn scale(self, apply: impl Fn(f64) -> f64) -> Option<Self> {
+    pub fn scale(self, apply: impl Fn(f64) -> f64) -> Option<Self> {
         let months = to_i32(apply(self.months.into()))?;
         let days = to_i32(apply(self.days.into()))?;
         let month_rest = apply(self.months.into()) - f64::from(months);
@@ -235,7 +239,7 @@ impl Interval {
     }
 
     /// Converts each 24 hours to a day.
-    pub(crate) fn justify_hours(self) -> Option<Self> {
+    pub fn justify_hours(self) -> Option<Self> {
         let whole_days = i32::try_from(self.micros / MICROS_PER_DAY).ok()?;
         let mut justified = Self {
             months: self.months,
@@ -258,7 +262,7 @@ impl Interval {
     }
 
     /// Converts each 30 days to a month.
-    pub(crate) fn justify_days(self) -> Option<Self> {
+    pub fn justify_days(self) -> Option<Self> {
         let mut justified = Self {
             months: self.months.checked_add(self.days / DAYS_PER_MONTH)?,
             days: self.days % DAYS_PER_MONTH,
@@ -275,7 +279,7 @@ impl Interval {
     }
 
     /// Converts time to days and days to months, and gives all parts one sign.
-    pub(crate) fn justify(self) -> Option<Self> {
+    pub fn justify(self) -> Option<Self> {
         let whole_days = i32::try_from(self.micros / MICROS_PER_DAY).ok()?;
         let days = self.days.checked_add(whole_days)?;
         let mut justified = Self {

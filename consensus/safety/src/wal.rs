@@ -16,7 +16,7 @@
 //! - the records returned by [`Wal::open`] are durable, so the node never acts on records
 //!   that the next power loss removes;
 //! - after a failed write or sync every later call fails;
-//! - no file content makes this crate panic, and a failed open changes nothing.
+//! - no file content makes this module panic, and a failed open changes nothing.
 //!
 //! # Torn writes and damage
 //!

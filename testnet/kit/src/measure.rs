@@ -1,7 +1,7 @@
 //! Benchmarks that report speed as a ratio to a reference in the same run.
 //!
 //! A time in nanoseconds depends on the machine and on other programs as much as on the
-//! code. So this crate runs the measured code and the reference in turn, over many
+//! code. So this module runs the measured code and the reference in turn, over many
 //! rounds, and reports the median of the ratios with their range. It also compares the
 //! reference with itself: if that ratio is off, the row is marked as noisy. CPU time is
 //! measured, which excludes waiting, unless waiting is the subject of the benchmark

@@ -1,6 +1,6 @@
 //! Shielded notes: encryption, wallet scanning and spending.
 //!
-//! This crate builds the transfers whose relation [`transfer`](pyralog_zk::transfer)
+//! This module builds the transfers whose relation [`transfer`](pyralog_zk::transfer)
 //! proves, and finds the notes that a wallet receives.
 //!
 //! ```text
@@ -41,7 +41,7 @@
 //! Merkle paths in memory. Keys wipe their secrets on drop, but not the copies that the compiler
 //! leaves or those in a [`TransferSecret`](pyralog_zk::transfer::TransferSecret).
 //!
-//! This crate has no IO and no clock: randomness is an input.
+//! This module has no IO and no clock: randomness is an input.
 
 mod encrypted;
 mod field;

@@ -37,7 +37,7 @@
 //! moves a value. The result of an [`Opening`] is not wiped either: it is no secret to
 //! the opener.
 //!
-//! This crate has no IO and no clock: the caller passes a random generator.
+//! This module has no IO and no clock: the caller passes a random generator.
 
 mod cipher;
 mod error;

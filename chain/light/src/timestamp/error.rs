@@ -23,7 +23,7 @@ pub enum TimestampError {
     /// The timestamp is of other data.
     #[error("it is not a timestamp of the block headers in this proof file")]
     OtherHeaders,
-    /// The response uses an algorithm that this crate does not support.
+    /// The response uses an algorithm that this module does not support.
     #[error(
         "unsupported algorithm {0}; supported are SHA-2 with RSA, and with ECDSA on P-256 and P-384"
     )]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use pyralog_primitives::ByteCount;
 
-/// A single file with a single writer. See the [crate].
+/// A single file with a single writer. See the [module](super).
 pub trait Disk {
     /// Reads the whole file; `None` if it does not exist. Returns an error, without
     /// reading, if the file has more than `bytes_max`.

@@ -9,7 +9,7 @@ use crate::guard::interchange::{ImportReport, Interchange};
 use crate::guard::record::{FILE_BYTES_MAX, Format, PAIR_BYTES, UNSYNCED_COUNT_MAX, byte_count};
 use crate::guard::signed::{SignatureRecord, SignedPosition, SignedRound, SigningRoot};
 
-/// Slashing protection for one key on one network. See the [crate].
+/// Slashing protection for one key on one network. See the [module](super).
 #[derive(Debug)]
 pub struct Guard<D> {
     disk: D,

@@ -9,7 +9,7 @@ use crate::wal::frame::{
     OBSOLETE_BYTES_MAX, RECORD_BYTES_MAX, RECORD_COUNT_MAX, Salt, byte_count, encode_header, read,
 };
 
-/// The write-ahead log of one height. See the [crate].
+/// The write-ahead log of one height. See the [module](super).
 #[derive(Debug)]
 pub struct Wal<D> {
     disk: D,

@@ -106,7 +106,7 @@ enum RequestState {
     Deferred { bytes: u64 },
 }
 
-/// Fetches blocks in order. See the [crate]. `T` is a verified block.
+/// Fetches blocks in order. See the [module](super). `T` is a verified block.
 #[derive(Debug)]
 pub struct BlockSync<T> {
     peers: Peers,

@@ -68,7 +68,7 @@ pub struct ReadyTransaction {
     pub from: Option<Source>,
 }
 
-/// Transaction gossip with all peers. See the [crate].
+/// Transaction gossip with all peers. See the [module](super).
 #[derive(Debug)]
 pub struct TxGossip {
     /// Ready transactions, in order.

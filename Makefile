@@ -53,7 +53,7 @@ test-tools:
 
 .PHONY: build
 build: ## build all programs into target/bin
-	scripts/programs.sh pyralog-node pyralog pyralog-signer pyralog-zk pyralog-testnet
+	scripts/programs.sh pyralog-node pyralog pyralog-signer pyralog-testnet
 	printf '\n  export PATH="%s:$$PATH"\n\n' "$$PWD/target/bin"
 
 .PHONY: run
@@ -141,7 +141,7 @@ abci: ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK applica
 
 .PHONY: sdk
 sdk: ## test the client libraries, their examples and the web console, also in Chromium
-	scripts/programs.sh pyralog-node pyralog pyralog-zk pyralog-testnet
+	scripts/programs.sh pyralog-node pyralog pyralog-testnet
 	scripts/sdk.sh "$$PYRALOG_TARGET/debug" all
 
 .PHONY: lint

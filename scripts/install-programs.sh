@@ -8,6 +8,6 @@ if ! mkdir -p "$folder" || [[ ! -w $folder ]]; then
   exit 1
 fi
 scripts/phase.sh "Compiling the release programs (the first time takes about an hour on two cores)" \
-  scripts/cargo build --locked --release --package=pyralog{,-node,-signer,-zk-cli}
-install --verbose "$PYRALOG_TARGET"/release/pyralog{,-node,-signer,-zk} "$folder"
+  scripts/cargo build --locked --release --package=pyralog{,-node,-signer}
+install --verbose "$PYRALOG_TARGET"/release/pyralog{,-node,-signer} "$folder"
 [[ $(command -v pyralog-node) -ef $folder/pyralog-node ]] || echo "To use them: export PATH=\"$folder:\$PATH\""

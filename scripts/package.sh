@@ -11,8 +11,8 @@ set -euo pipefail
 umask 022
 
 output=${PYRALOG_TARGET:?set by with-build}/package
-readonly programs=(pyralog pyralog-node pyralog-signer pyralog-zk)
-readonly packages=(pyralog pyralog-node pyralog-signer pyralog-zk-cli)
+readonly programs=(pyralog pyralog-node pyralog-signer)
+readonly packages=(pyralog pyralog-node pyralog-signer)
 gzip_level=9 deb_compression=xz
 [[ -z ${PYRALOG_FAST:-} ]] || gzip_level=1 deb_compression=none
 # Every Debian system has these, except perhaps libstdc++6.

@@ -67,6 +67,8 @@ pub(crate) enum CliError {
 
     // Input and output.
     #[error(transparent)]
+    Zk(#[from] crate::zk::ZkError),
+    #[error(transparent)]
     Console(#[from] ConsoleError),
     #[error("cannot print the mnemonic, so no key was created: {}", .0)]
     MnemonicNotShown(#[source] io::Error),

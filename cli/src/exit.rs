@@ -42,6 +42,7 @@ impl CommandError for CliError {
             {
                 Exit::InUse
             }
+            Self::Zk(error) => error.exit_code(),
             Self::Guard { problem, .. } => exit_of_guard(problem),
             Self::Import(problem) => exit_of_import(problem),
             Self::OpenDatabase(problem)
@@ -161,6 +162,7 @@ impl CommandError for CliError {
 
     fn is_broken_pipe(&self) -> bool {
         matches!(self, Self::Console(error) if error.is_broken_pipe())
+            || matches!(self, Self::Zk(error) if error.is_broken_pipe())
     }
 }
 

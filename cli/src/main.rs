@@ -33,6 +33,7 @@ mod randomness;
 mod sending;
 mod sql;
 mod timeout;
+mod zk;
 
 use std::process::ExitCode;
 

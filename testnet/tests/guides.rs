@@ -129,7 +129,7 @@ impl Guide {
     fn run(&self) -> Result<(), Failed> {
         let directory = tempfile::tempdir().unwrap();
         let programs = program_path("pyralog").parent().unwrap().to_owned();
-        for program in ["pyralog-node", "pyralog-testnet", "pyralog-zk"] {
+        for program in ["pyralog-node", "pyralog-testnet"] {
             assert_eq!(program_path(program).parent().unwrap(), programs);
         }
         let path = std::env::var("PATH").unwrap();

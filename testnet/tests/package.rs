@@ -25,7 +25,7 @@ fn file_with_end(directory: &Path, end: &str) -> Option<PathBuf> {
 
 /// Checks that the directory has all programs, and that each runs.
 fn check_programs(directory: &Path) {
-    for program in ["pyralog", "pyralog-node", "pyralog-signer", "pyralog-zk"] {
+    for program in ["pyralog", "pyralog-node", "pyralog-signer"] {
         let version = run(Command::new(program_path(program)).arg("--version"));
         let found = run(Command::new(directory.join(program)).arg("--version"));
         assert_eq!(found, version);

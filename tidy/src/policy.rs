@@ -164,7 +164,6 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),
-    ("cli/zk", Cli, &[Primitives, Genesis, Zk, Cli]),
     ("cli/*", Cli, &[Genesis]),
     ("testnet", Testnet, TESTNET_DEPENDENCIES),
     ("testnet/crashes", TestSupport, &[]),

@@ -192,7 +192,7 @@ Examples:
         /// Relation that it proves
         #[arg(value_enum)]
         kind: RelationKind,
-        /// Verifying key of a circuit, from `pyralog-zk ceremony import`
+        /// Verifying key of a circuit, from `pyralog zk ceremony import`
         #[arg(long, value_name = "FILE")]
         key: Option<PathBuf>,
         #[command(flatten)]

@@ -87,6 +87,7 @@ pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction}
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
 
 use crate::endpoint::NodeUrl;
+use crate::zk::ZkCommand;
 use pyralog_console::Format;
 
 /// Use Pyralog databases and networks.
@@ -111,7 +112,7 @@ Examples:
 
 Exit codes: 0 success, 1 failure, 2 invalid usage, 69 node unreachable, 73 file
 locked by another process, 74 I/O error or corrupt file, 78 invalid genesis
-document or configuration."
+document or configuration, 130 interrupted by Ctrl-C."
 )]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -271,6 +272,9 @@ Examples:
     /// Encrypt a file so that opening it takes time
     #[command(subcommand)]
     Timelock(TimelockCommand),
+    /// Create and verify zero-knowledge and STARK proofs, from and to files
+    #[command(subcommand)]
+    Zk(ZkCommand),
     /// Save, verify and report evidence of double-signing
     #[command(subcommand)]
     Evidence(EvidenceCommand),

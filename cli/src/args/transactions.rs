@@ -130,12 +130,12 @@ Example:
 hash of the statement and the public inputs, which the event shows.
 
 Examples:
-  pyralog-zk export bid.proof bid.tx.json --claim bid.claim.json
+  pyralog zk export bid.proof bid.tx.json --claim bid.claim.json
   pyralog tx verify-proof 2 bid.tx.json --from alice --wait"))]
     VerifyProof {
         /// Statement id, from `pyralog query statements`
         statement: u32,
-        /// File from `pyralog-zk export` or `pyralog proof range --export`
+        /// File from `pyralog zk export` or `pyralog proof range --export`
         file: PathBuf,
         /// Advance the head of this verified log by an append batch, instead of recording the claim
         #[arg(long, value_name = "NAME")]

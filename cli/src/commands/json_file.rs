@@ -42,7 +42,7 @@ pub(super) fn read_verifying_key(
     struct Content {
         key: Bytes<KEY_BYTES_MAX>,
     }
-    let document: Document = read(path, "pyralog-zk ceremony import", console)?;
+    let document: Document = read(path, "pyralog zk ceremony import", console)?;
     Ok(document.content.key)
 }
 

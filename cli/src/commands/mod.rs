@@ -108,6 +108,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         Command::Auction(verb) => auction::run(verb, context)?,
         Command::Storage(verb) => storage::run(verb, context)?,
         Command::Timelock(verb) => timelock::run(verb, console)?,
+        Command::Zk(verb) => crate::zk::run(verb, console)?,
         Command::Evidence(verb) => evidence::run(verb, context)?,
         Command::Db(verb) => db::run(verb, context)?,
         Command::Cluster(verb) => return cluster::run(verb, console),

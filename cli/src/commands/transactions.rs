@@ -114,7 +114,7 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             let statement = StatementId::new(*statement);
             let proof = json_file::read(
                 file,
-                "pyralog-zk export` or `pyralog proof range --export",
+                "pyralog zk export` or `pyralog proof range --export",
                 context.console,
             )?;
             let action = match log.clone() {

@@ -103,7 +103,7 @@ fn remedy(reason: &str) -> Option<&'static str> {
         "invalid_proof" => "compare the network and the key with `pyralog query statements`",
         "too_many_statements" => "use an existing statement",
         "invalid_verifying_key" | "development_key" => {
-            "use the key of a ceremony: `pyralog-zk ceremony --help`"
+            "use the key of a ceremony: `pyralog zk ceremony --help`"
         }
         "wrong_statement_kind" => "`pyralog query statements` shows the kinds",
         "unsupported_consensus" => "propose another kind",

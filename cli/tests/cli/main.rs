@@ -29,3 +29,4 @@ mod timestamps;
 mod transactions;
 mod usage;
 mod witnesses;
+mod zk;

@@ -7,11 +7,11 @@ use pyralog_zk::stark::linkage::{self, BoundaryStates, ChainPoint, Header, Linka
 use pyralog_zk::stark::{Inclusion, StarkClaim, compute_root};
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{
+use crate::zk::claim::{
     ClaimDocument, ClaimError, VerifierInput, WitnessError, fill_or_compare, require_field,
 };
-use crate::task::{StarkTask, Task};
-use crate::value::{DecimalU64, Digest};
+use crate::zk::task::{StarkTask, Task};
+use crate::zk::value::{DecimalU64, Digest};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,4 +1,4 @@
-//! `pyralog-zk export`: converts a proof and its claim to the form that transactions carry.
+//! `pyralog zk export`: converts a proof and its claim to the form that transactions carry.
 
 use pyralog_console::{Console, input};
 use pyralog_primitives::codec::{Bytes, List};
@@ -8,12 +8,12 @@ use serde_json::json;
 
 use super::verify::check_limits;
 use super::{check_stdin, write_all_files};
-use crate::args::ExportProof;
-use crate::claim::{self, VerifierInput};
-use crate::document::{DocumentFile, DocumentKind};
-use crate::error::ZkError;
-use crate::proof_file::{self, PROOF_FILE_BYTES_MAX};
-use crate::verify_error::VerifyError;
+use crate::zk::args::ExportProof;
+use crate::zk::claim::{self, VerifierInput};
+use crate::zk::document::{DocumentFile, DocumentKind};
+use crate::zk::error::ZkError;
+use crate::zk::proof_file::{self, PROOF_FILE_BYTES_MAX};
+use crate::zk::verify_error::VerifyError;
 
 pub(super) fn run(args: &ExportProof, console: &Console) -> Result<(), ZkError> {
     check_stdin([Some(&args.proof), Some(&args.claim)])?;

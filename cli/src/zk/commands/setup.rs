@@ -1,16 +1,16 @@
-//! `pyralog-zk setup`: creates the development key of a statement.
+//! `pyralog zk setup`: creates the development key of a statement.
 
 use pyralog_prover::unsafe_setup;
 use pyralog_zk::groth16::{KeyHash, UNSAFE_CHAIN_PREFIX};
 use serde::Serialize;
 
 use super::{check_free, write_all_files};
-use crate::args::SetUp;
-use crate::catalog::KnownStatement;
-use crate::error::ZkError;
-use crate::keys::verifying_key_document;
-use crate::task::Stage;
-use crate::worker;
+use crate::zk::args::SetUp;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::error::ZkError;
+use crate::zk::keys::verifying_key_document;
+use crate::zk::task::Stage;
+use crate::zk::worker;
 use pyralog_console::{Console, format_table};
 
 #[derive(Serialize)]

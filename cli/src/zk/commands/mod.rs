@@ -7,25 +7,24 @@ mod setup;
 mod statements;
 mod verify;
 
-use crate::error::ZkError;
+use crate::zk::error::ZkError;
 use pyralog_console::ConsoleError;
 use std::path::Path;
 
-use crate::args::{Args, Command};
+use crate::zk::args::ZkCommand;
+use pyralog_console::Console;
 use pyralog_console::files::{self, Access, StagedFile};
 use pyralog_console::input;
-use pyralog_console::{Console, Exit};
 
-pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, ZkError> {
-    match &args.command {
-        Command::Prove(args) => prove::run(args, console)?,
-        Command::Verify(args) => verify::run(args, console)?,
-        Command::Statements(args) => statements::run(args, console)?,
-        Command::Setup(args) => setup::run(args, console)?,
-        Command::Export(args) => export::run(args, console)?,
-        Command::Ceremony(verb) => ceremony::run(verb, console)?,
+pub(crate) fn run(verb: &ZkCommand, console: &Console) -> Result<(), ZkError> {
+    match verb {
+        ZkCommand::Prove(args) => prove::run(args, console),
+        ZkCommand::Verify(args) => verify::run(args, console),
+        ZkCommand::Statements(args) => statements::run(args, console),
+        ZkCommand::Setup(args) => setup::run(args, console),
+        ZkCommand::Export(args) => export::run(args, console),
+        ZkCommand::Ceremony(verb) => ceremony::run(verb, console),
     }
-    Ok(Exit::Ok)
 }
 
 /// Writes all files to temporary ones, then renames them in order: if one cannot be

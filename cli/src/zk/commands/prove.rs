@@ -1,4 +1,4 @@
-//! `pyralog-zk prove`: creates a proof from a claim and a witness.
+//! `pyralog zk prove`: creates a proof from a claim and a witness.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -9,15 +9,15 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{check_free, check_stdin, write_all_files};
-use crate::args::ProveClaim;
-use crate::catalog::KnownStatement;
-use crate::claim::{self, CompletedClaim};
-use crate::document::{DocumentFile, DocumentKind};
-use crate::error::ZkError;
-use crate::keys::ProvingKeyFile;
-use crate::proof_file;
-use crate::task::{Blinding, SnarkTask, Stage, StarkTask, Task};
-use crate::worker::{self, Reporter};
+use crate::zk::args::ProveClaim;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::claim::{self, CompletedClaim};
+use crate::zk::document::{DocumentFile, DocumentKind};
+use crate::zk::error::ZkError;
+use crate::zk::keys::ProvingKeyFile;
+use crate::zk::proof_file;
+use crate::zk::task::{Blinding, SnarkTask, Stage, StarkTask, Task};
+use crate::zk::worker::{self, Reporter};
 use pyralog_console::Console;
 use pyralog_console::input;
 
@@ -159,7 +159,7 @@ impl ProofResult {
         };
         console.info(format_args!(
             "wrote {file}, a proof of {bytes} bytes, in {:.1}s; to verify it:\n  \
-             pyralog-zk verify {file} --claim {claim}{rest}",
+             pyralog zk verify {file} --claim {claim}{rest}",
             took.as_secs_f64(),
         ));
         let view = ProvedView {

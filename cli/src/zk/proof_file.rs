@@ -10,8 +10,8 @@
 use pyralog_zk::stark::AIR_PROOF_BYTES_MAX;
 use pyralog_zk::statement::StatementId;
 
-use crate::catalog::KnownStatement;
-use crate::verify_error::VerifyError;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::verify_error::VerifyError;
 
 const MAGIC: &[u8] = b"PYRZKP";
 const VERSION: u16 = 1;

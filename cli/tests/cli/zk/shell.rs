@@ -55,8 +55,9 @@ impl Shell {
 
     /// Returns a command that runs the program in this directory.
     pub(crate) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-zk"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog"));
         command
+            .arg("zk")
             .args(line.split_whitespace())
             .current_dir(self.directory.path())
             .env_clear()

@@ -2,33 +2,14 @@
 
 use std::path::PathBuf;
 
-use clap::{Parser, Subcommand};
-use pyralog_console::Format;
+use clap::Subcommand;
 use pyralog_genesis::ChainId;
 use pyralog_primitives::Hash;
 
-use crate::catalog::{CeremonyCircuit, KnownStatement};
-
-/// Create and verify zero-knowledge and STARK proofs, from and to files.
-#[derive(Debug, Parser)]
-#[command(
-    name = "pyralog-zk",
-    version,
-    arg_required_else_help = true,
-    after_help = "\
-Exit codes: 0 success, 1 invalid proof or false claim, 2 invalid usage, 74 I/O
-error or corrupt file, 78 invalid genesis document, 130 interrupted by Ctrl-C."
-)]
-pub(crate) struct Args {
-    #[command(subcommand)]
-    pub(crate) command: Command,
-    /// Output format
-    #[arg(long, global = true, value_enum, default_value_t, value_name = "FORM")]
-    pub(crate) output: Format,
-}
+use crate::zk::catalog::{CeremonyCircuit, KnownStatement};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum ZkCommand {
     /// Create a proof of a claim
     #[command(after_help = "\
 The claim holds the public inputs, the witness the private inputs. Both are JSON
@@ -39,9 +20,9 @@ Proving takes between a second and several minutes, on one core. Ctrl-C stops it
 with exit code 130. Files are written only when the proof is complete.
 
 Examples:
-  pyralog-zk prove bid.proof --claim bid.json --witness bid.secret.json \\
+  pyralog zk prove bid.proof --claim bid.json --witness bid.secret.json \\
     --key bid.key --save-claim bid.claim.json
-  pyralog-zk prove batch.proof --claim batch.json --witness records.json")]
+  pyralog zk prove batch.proof --claim batch.json --witness records.json")]
     Prove(ProveClaim),
     /// Verify a proof of a claim
     #[command(after_help = "\
@@ -50,16 +31,16 @@ true, not that it is the claim you need. For each valid proof, the command
 prints what you still have to check.
 
 Examples:
-  pyralog-zk verify batch.proof --claim batch.claim.json
-  pyralog-zk verify bid.proof --claim bid.claim.json \\
+  pyralog zk verify batch.proof --claim batch.claim.json
+  pyralog zk verify bid.proof --claim bid.claim.json \\
     --verifying-key bid.vk.json --genesis net.toml")]
     Verify(VerifyClaim),
     /// List the supported statements
     #[command(after_help = "\
 Examples:
-  pyralog-zk statements
-  pyralog-zk statements sealed-bid
-  pyralog-zk statements --output json")]
+  pyralog zk statements
+  pyralog zk statements sealed-bid
+  pyralog zk statements --output json")]
     Statements(ListStatements),
     /// Create a development key for a statement: UNSAFE
     #[command(after_help = "\
@@ -68,14 +49,14 @@ networks whose chain id begins with dev- accept it. STARK statements need no
 key.
 
 Examples:
-  pyralog-zk setup sealed-bid --key bid.key --verifying-key bid.vk.json")]
+  pyralog zk setup sealed-bid --key bid.key --verifying-key bid.vk.json")]
     Setup(SetUp),
     /// Write a proof and its public inputs for `pyralog tx verify-proof`
     #[command(after_help = "\
 The command does not verify the proof.
 
 Examples:
-  pyralog-zk export bid.proof bid.tx.json --claim bid.claim.json")]
+  pyralog zk export bid.proof bid.tx.json --claim bid.claim.json")]
     Export(ExportProof),
     /// Prepare a trusted setup ceremony, and import its result
     #[command(subcommand)]
@@ -87,7 +68,7 @@ pub(crate) enum CeremonyCommand {
     /// Write the constraints of a circuit for snarkjs
     #[command(after_help = "\
 Examples:
-  pyralog-zk ceremony r1cs shielded-transfer transfer.r1cs")]
+  pyralog zk ceremony r1cs shielded-transfer transfer.r1cs")]
     R1cs {
         /// Circuit
         #[arg(value_enum)]
@@ -102,7 +83,7 @@ zkey verify` checks the contributions, and that the key belongs to the circuit:
 run it first. The .zkey file itself is the proving key.
 
 Examples:
-  pyralog-zk ceremony import shielded-transfer final.zkey transfer.vk.json")]
+  pyralog zk ceremony import shielded-transfer final.zkey transfer.vk.json")]
     Import {
         /// Circuit
         #[arg(value_enum)]
@@ -199,16 +180,4 @@ pub(crate) struct SetUp {
     /// Replace existing files
     #[arg(long)]
     pub(crate) force: bool,
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::CommandFactory;
-
-    use super::*;
-
-    #[test]
-    fn command_line_definition_is_consistent() {
-        Args::command().debug_assert();
-    }
 }

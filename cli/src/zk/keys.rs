@@ -7,10 +7,10 @@ use pyralog_prover::{CircuitKey, DevCircuit, KEY_FILE_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::catalog::KnownStatement;
-use crate::document::{self, DocumentFile, DocumentKind};
-use crate::error::ZkError;
-use crate::task::{Blinding, SnarkTask};
+use crate::zk::catalog::KnownStatement;
+use crate::zk::document::{self, DocumentFile, DocumentKind};
+use crate::zk::error::ZkError;
+use crate::zk::task::{Blinding, SnarkTask};
 use pyralog_console::Console;
 use pyralog_console::files;
 

@@ -5,8 +5,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::shell::Shell;
-use crate::starks::write_batch;
+use super::shell::Shell;
+use super::starks::write_batch;
 
 /// Timeout until proving starts. Long enough for any machine; none finishes this many
 /// records in it.

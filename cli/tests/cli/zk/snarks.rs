@@ -13,8 +13,8 @@ use pyralog_zk::quorum::attestation_message;
 use pyralog_zk::transfer::{Note, NoteHasher, Units};
 use serde_json::{Value, json};
 
-use crate::shell::{Run, Shell};
-use crate::starks::number;
+use super::shell::{Run, Shell};
+use super::starks::number;
 
 /// Secret amount that must not be in any output. A JSON number would match too.
 const AMOUNT: &str = "4207133";

@@ -13,11 +13,11 @@ use pyralog_zk::transfer::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{
+use crate::zk::claim::{
     ClaimDocument, ClaimError, VerifierInput, WitnessError, fill_or_compare, require_field,
 };
-use crate::task::{SnarkTask, Task};
-use crate::value::{DecimalU64, FieldElement, HexBytes};
+use crate::zk::task::{SnarkTask, Task};
+use crate::zk::value::{DecimalU64, FieldElement, HexBytes};
 
 /// Number of validator slots of the circuit that has a key.
 const SLOT_COUNT: usize = 4;

@@ -10,7 +10,7 @@
 //! Invariant: an error contains the position and the expected type, but never the value,
 //! which may be a secret; at most the first invalid character of a number.
 
-use crate::error::ZkError;
+use crate::zk::error::ZkError;
 use std::path::Path;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::error::Category;
 use zeroize::Zeroizing;
 
-use crate::catalog::KnownStatement;
+use crate::zk::catalog::KnownStatement;
 use pyralog_console::Console;
 use pyralog_console::input;
 

@@ -1,13 +1,13 @@
-//! `pyralog-zk statements`: lists the statements and the security of their proofs.
+//! `pyralog zk statements`: lists the statements and the security of their proofs.
 
-use crate::error::ZkError;
+use crate::zk::error::ZkError;
 use pyralog_primitives::Compute;
 use pyralog_zk::stark::{AirId, OptionsId};
 use pyralog_zk::statement::System;
 use serde::Serialize;
 
-use crate::args::ListStatements;
-use crate::catalog::KnownStatement;
+use crate::zk::args::ListStatements;
+use crate::zk::catalog::KnownStatement;
 use pyralog_console::Console;
 use pyralog_console::{Row, format_rows};
 

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use pyralog_prover::{ImportError, KeyFileError};
 
-use crate::catalog::KnownStatement;
-use crate::claim::WitnessError;
-use crate::document::DocumentError;
-use crate::task::ProvingError;
-use crate::verify_error::VerifyError;
-use crate::worker::Interruption;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::claim::WitnessError;
+use crate::zk::document::DocumentError;
+use crate::zk::task::ProvingError;
+use crate::zk::verify_error::VerifyError;
+use crate::zk::worker::Interruption;
 use pyralog_console::{CommandError, ConsoleError, Exit};
 
 /// Error of a command.
@@ -24,13 +24,13 @@ pub(crate) enum ZkError {
     #[error("{statement} needs no key; omit it")]
     NoKeyNeeded { statement: KnownStatement },
     #[error(
-        "{statement} needs its proving key: pass --key FILE. `pyralog-zk setup {statement}` \
+        "{statement} needs its proving key: pass --key FILE. `pyralog zk setup {statement}` \
          creates one for development"
     )]
     NeedsProvingKey { statement: KnownStatement },
     #[error(
         "{statement} needs its verifying key: pass --verifying-key FILE. \
-         `pyralog-zk setup {statement}` creates one for development"
+         `pyralog zk setup {statement}` creates one for development"
     )]
     NeedsVerifyingKey { statement: KnownStatement },
     #[error(
@@ -50,7 +50,7 @@ pub(crate) enum ZkError {
         problem: WitnessError,
     },
     #[error(
-        "{} is not the proving key of {statement}: {problem}; `pyralog-zk setup` creates it",
+        "{} is not the proving key of {statement}: {problem}; `pyralog zk setup` creates it",
         path.display()
     )]
     KeyFile {

@@ -6,14 +6,14 @@ use pyralog_zk::stark::StarkError;
 use pyralog_zk::statement::{AdmissionError, StatementId};
 use serde::Serialize;
 
-use crate::catalog::KnownStatement;
-use crate::claim::ClaimError;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::claim::ClaimError;
 
 /// Error of verifying a proof.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum VerifyError {
     #[error(
-        "{file} is not a proof file: it does not start with PYRZKP; `pyralog-zk prove` writes one"
+        "{file} is not a proof file: it does not start with PYRZKP; `pyralog zk prove` writes one"
     )]
     NotAProofFile { file: String },
     #[error(
@@ -114,11 +114,11 @@ fn statement_name(id: StatementId) -> String {
 const fn key_advice(problem: &KeyError) -> &'static str {
     match problem {
         KeyError::Unsafe { .. } => {
-            "This network needs a key from a setup ceremony; see `pyralog-zk ceremony --help`"
+            "This network needs a key from a setup ceremony; see `pyralog zk ceremony --help`"
         }
         KeyError::HashMismatch { .. } => {
             "This command accepts only the development key of the statement; check a proof for the key of a ceremony with `pyralog tx verify-proof --dry-run`"
         }
-        _ => "Do not trust the source of the key; `pyralog-zk setup` creates it",
+        _ => "Do not trust the source of the key; `pyralog zk setup` creates it",
     }
 }

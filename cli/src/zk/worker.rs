@@ -20,8 +20,8 @@ use std::time::{Duration, Instant};
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::error::ZkError;
-use crate::task::Stage;
+use crate::zk::error::ZkError;
+use crate::zk::task::Stage;
 use pyralog_console::Console;
 
 /// Interval between updates of the elapsed time. A shorter one is not visible.

@@ -16,12 +16,12 @@ use pyralog_zk::transfer::TransferError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::catalog::KnownStatement;
-use crate::document::{self, DocumentFile, DocumentKind};
-use crate::error::ZkError;
-use crate::snark_claims::{QuorumClaim, SealedBidClaim, TransferClaim};
-use crate::stark_claims::{AppendClaim, InclusionClaim, LinkageClaim};
-use crate::task::Task;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::document::{self, DocumentFile, DocumentKind};
+use crate::zk::error::ZkError;
+use crate::zk::snark_claims::{QuorumClaim, SealedBidClaim, TransferClaim};
+use crate::zk::stark_claims::{AppendClaim, InclusionClaim, LinkageClaim};
+use crate::zk::task::Task;
 
 /// Document of public inputs, which a witness can complete.
 pub(crate) trait ClaimDocument: Serialize + DeserializeOwned {
@@ -51,7 +51,7 @@ pub(crate) enum VerifierInput {
 /// Error in a claim document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ClaimError {
-    #[error("field '{field}' is missing; `pyralog-zk prove --save-claim` writes a complete claim")]
+    #[error("field '{field}' is missing; `pyralog zk prove --save-claim` writes a complete claim")]
     Missing { field: &'static str },
     #[error("key of member {index}: {problem}")]
     Key {

@@ -1,4 +1,4 @@
-//! `pyralog-zk verify`: verifies a proof of a claim.
+//! `pyralog zk verify`: verifies a proof of a claim.
 
 use pyralog_primitives::{Compute, GenesisHash};
 use pyralog_zk::groth16::{KeyHash, Proof, PublicInput, VerifyingKey};
@@ -8,14 +8,14 @@ use serde::Serialize;
 
 use super::check_stdin;
 use super::statements::not_proved_rows;
-use crate::args::VerifyClaim;
-use crate::catalog::KnownStatement;
-use crate::claim::{self, VerifierInput};
-use crate::document::{DocumentFile, DocumentKind};
-use crate::error::ZkError;
-use crate::keys::read_verifying_key;
-use crate::proof_file::{self, PROOF_FILE_BYTES_MAX};
-use crate::verify_error::VerifyError;
+use crate::zk::args::VerifyClaim;
+use crate::zk::catalog::KnownStatement;
+use crate::zk::claim::{self, VerifierInput};
+use crate::zk::document::{DocumentFile, DocumentKind};
+use crate::zk::error::ZkError;
+use crate::zk::keys::read_verifying_key;
+use crate::zk::proof_file::{self, PROOF_FILE_BYTES_MAX};
+use crate::zk::verify_error::VerifyError;
 use pyralog_console::input;
 use pyralog_console::{Console, genesis};
 use pyralog_console::{Row, format_rows};

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::shell::{Run, Shell};
+use super::shell::{Run, Shell};
 
 /// Returns a number or digest with this first byte.
 pub(crate) fn number(byte: u8) -> String {
@@ -66,7 +66,7 @@ fn batch_is_proved_and_its_claim_completed() {
     write_batch(&shell, 3);
     let run = shell.run(PROVE);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
-    let hint = "pyralog-zk verify a.proof --claim all.json";
+    let hint = "pyralog zk verify a.proof --claim all.json";
     assert!(run.stderr.contains(hint), "{run:?}");
     let claim: Value = serde_json::from_str(&shell.read("all.json")).unwrap();
     assert_eq!(claim["content"]["to"]["count"], "3");

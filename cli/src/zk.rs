@@ -1,4 +1,4 @@
-//! `pyralog-zk`: proofs of statements over files.
+//! `pyralog zk`: proofs of statements over files.
 //!
 //! ```text
 //! claim (public) ──┐                       ┌─▶ proof
@@ -41,10 +41,6 @@ mod value;
 mod verify_error;
 mod worker;
 
-use std::process::ExitCode;
-
-use crate::args::Args;
-
-fn main() -> ExitCode {
-    pyralog_console::run(|args: &Args| args.output, commands::run)
-}
+pub(crate) use self::args::ZkCommand;
+pub(crate) use self::commands::run;
+pub(crate) use self::error::ZkError;

@@ -1,4 +1,4 @@
-//! `pyralog-zk ceremony …`: the first and the last step of a trusted setup. snarkjs runs the others.
+//! `pyralog zk ceremony …`: the first and the last step of a trusted setup. snarkjs runs the others.
 
 use std::path::Path;
 
@@ -13,12 +13,12 @@ use pyralog_zk::transfer::{
 use serde_json::json;
 
 use super::{check_free, write_all_files};
-use crate::args::CeremonyCommand;
-use crate::catalog::CeremonyCircuit;
-use crate::error::ZkError;
-use crate::keys::verifying_key_document;
-use crate::task::{Blinding, SnarkTask, Stage};
-use crate::worker;
+use crate::zk::args::CeremonyCommand;
+use crate::zk::catalog::CeremonyCircuit;
+use crate::zk::error::ZkError;
+use crate::zk::keys::verifying_key_document;
+use crate::zk::task::{Blinding, SnarkTask, Stage};
+use crate::zk::worker;
 
 pub(super) fn run(verb: &CeremonyCommand, console: &Console) -> Result<(), ZkError> {
     match verb {

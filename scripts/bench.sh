@@ -27,9 +27,9 @@ scripts/cargo build --locked --quiet --profile bench -p pyralog-testnet
 "$(dirname "$0")/finality-latency.sh" "$PYRALOG_TARGET/release/pyralog-testnet"
 
 printf '\n== Measuring finality and throughput of four nodes, compared with the hardware limit\n'
-PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-node --lib several_nodes_are_measured -- --nocapture |
+PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-core --lib several_nodes_are_measured -- --nocapture |
   grep -E '^(finality|throughput)'
 
 printf '\n== Measuring the sync of a new node, compared with executing the same blocks from disk\n'
-PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-node --lib syncing_is_measured -- --nocapture |
+PYRALOG_MEASURE=1 scripts/cargo test --locked --quiet --profile bench -p pyralog-core --lib syncing_is_measured -- --nocapture |
   grep -E '^syncing'

@@ -18,6 +18,8 @@ use pyralog_abci::{
     cometbft_genesis, cometbft_validator_key,
 };
 use pyralog_config::ConsensusSettings;
+use pyralog_core::chain::Halt;
+use pyralog_core::pool::PoolEvent;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{BlockCount, SecretKey};
@@ -25,10 +27,8 @@ use pyralog_store::replica::Replica;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
-use crate::chain::Halt;
 use crate::error::NodeError;
 use crate::home::{Home, read_text, write_secret, write_text};
-use crate::pool::PoolEvent;
 
 /// Time for which the node waits until its application accepts connections. Too low: it fails if both start together.
 /// Too high: a wrong address shows late.

@@ -4,13 +4,13 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use pyralog_core::development;
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_keys::DEVELOPMENT_MNEMONIC;
 use pyralog_primitives::{Address, Height};
 use pyralog_swarm::PeerAddress;
 
 use crate::database;
-use crate::development;
 
 /// Build profile, which explains the speed that the operator sees.
 const PROFILE: &str = if cfg!(debug_assertions) {

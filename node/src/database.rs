@@ -11,6 +11,8 @@ use std::time::Duration;
 use pyralog_config::{DatabaseAuth, DatabaseSettings};
 use pyralog_kv::Options;
 use pyralog_pgwire::{Authentication, Limits, Settings, Tls};
+use pyralog_rpc::QueryService;
+use pyralog_rpc::sql_metrics::DatabaseObserver;
 use pyralog_session::{Database, PasswordError, Users};
 use pyralog_sql::catalog::Name;
 use tokio::net::TcpListener;
@@ -24,8 +26,6 @@ use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, read_text};
 use crate::listener::{Purpose, bind};
-use crate::rpc::QueryService;
-use crate::sql_metrics::DatabaseObserver;
 
 /// Name of the database.
 const NAME: &str = "pyralog";

@@ -3,16 +3,16 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use pyralog_core::chain::{ChainStartError, ConsensusDataError, Halt, RemoteSignerError};
+use pyralog_core::exit::Exit;
 use pyralog_files::OpenError as OpenFileError;
 use pyralog_kv::OpenError as StoreError;
 use pyralog_primitives::Address;
-use pyralog_signer::{ClientError, FileError};
+use pyralog_signer::FileError;
 use pyralog_store::replica::OpenError;
 use pyralog_swarm::StartError;
 
 use crate::abci::AbciError;
-use crate::chain::{ChainStartError, ConsensusDataError, Halt};
-use crate::exit::Exit;
 use crate::roles::RoleError;
 
 /// Error that prevents a node from starting, or stops it. The operator must act.
@@ -126,13 +126,8 @@ pub enum NodeError {
     #[error("the validator key is encrypted; use --password-file FILE")]
     NoPassword,
     /// The remote signer cannot be used.
-    #[error("cannot use the remote signer at {address}: {source}; see `pyralog-signer --help`")]
-    Signer {
-        /// Address of the signer.
-        address: SocketAddr,
-        /// Cause.
-        source: ClientError,
-    },
+    #[error(transparent)]
+    Signer(#[from] RemoteSignerError),
     /// The key is not that of a validator.
     #[error(
         "the key belongs to {given}, which is not a validator of this network; its validators \
@@ -289,7 +284,7 @@ impl NodeError {
             Self::Failover(_)
             | Self::ReplicatedConsensusData(_)
             | Self::File(_)
-            | Self::Signer { .. }
+            | Self::Signer(_)
             | Self::Listen { .. }
             | Self::Randomness(_)
             | Self::Swarm(_)

@@ -136,6 +136,6 @@ mod tests {
         let error = FileLimits::distribute(FILE_LIMIT_MIN - 1, 1, None).unwrap_err();
         let text = error.to_string();
         assert!(text.contains("ulimit -n"), "{text}");
-        assert_eq!(error.exit_code(), crate::exit::Exit::Config);
+        assert_eq!(error.exit_code(), pyralog_core::exit::Exit::Config);
     }
 }

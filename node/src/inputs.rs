@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use pyralog_chain::ConsensusSchedule;
 use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
+use pyralog_core::chain::{MinerSettings, ValidatorKey};
+use pyralog_core::development;
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
 use pyralog_primitives::{BlockId, Height, SecretKey};
 use pyralog_signer::{Endpoint, read_token, unlock_key};
 
 use crate::args::{Args, Command};
-use crate::chain::{MinerSettings, ValidatorKey};
-use crate::development;
 use crate::error::NodeError;
 use crate::home::{Home, read_text, read_text_if_exists, write_text};
 

@@ -4,7 +4,8 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Parser;
-use pyralog_node::{Args, Exit, run};
+use pyralog_core::exit::Exit;
+use pyralog_node::{Args, run};
 
 fn main() -> ExitCode {
     let args = match Args::try_parse() {

@@ -8,20 +8,31 @@ use std::time::Duration;
 
 use pyralog_abci::{ExternalApp, LedgerApp};
 use pyralog_anchor::AnchorSettings;
-use pyralog_chain::Application;
 use pyralog_chain::mempool::Limits;
 use pyralog_config::{DatabaseSettings, Settings};
+use pyralog_core::chain::{
+    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
+    GuardedKey, Miner, NodeSigner, SnapshotWriter, ValidatorKey, open_consensus_data,
+    proposal_delay, verifier_timeout,
+};
+use pyralog_core::development;
+use pyralog_core::pool::{self, Pool, PoolHandle};
+use pyralog_core::sync_status::SyncStatus;
+use pyralog_core::threads::{JoinOnDrop, NamedThread, spawn};
+use pyralog_core::traces::{self, TransactionTraces};
+use pyralog_core::tx_gossip;
 use pyralog_driver::AnyEngine;
 use pyralog_failover::ConsensusDisks;
 use pyralog_genesis::Genesis;
 use pyralog_kv::Options;
 use pyralog_p2p::Channel;
-use pyralog_primitives::codec::Canonical;
-use pyralog_primitives::state::{ChainState, StateKey};
 use pyralog_primitives::{DurationMs, Round, SecretKey, VotingPower};
+use pyralog_rpc::health::Health;
+use pyralog_rpc::sql_metrics::DatabaseObserver;
+use pyralog_rpc::{AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget, WebConsole};
 use pyralog_session::WeakDatabase;
 use pyralog_store::Store;
-use pyralog_store::replica::{OpenError, Replica};
+use pyralog_store::replica::Replica;
 use pyralog_swarm::{PeerAddress, Swarm, SwarmChannel, SwarmHandle};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::net::TcpListener;
@@ -30,30 +41,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::abci::{self, CometBft};
-use crate::chain::{
-    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
-    GuardedKey, Miner, NodeSigner, SnapshotWriter, ValidatorKey, open_consensus_data,
-    proposal_delay, verifier_timeout,
-};
 use crate::chain_tables::{ChainTables, Sources};
 use crate::database::{SqlServer, SqlThreads};
-use crate::development;
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
-use crate::health::Health;
 use crate::home::Home;
 use crate::inputs::{ChainSpec, check_schedule};
 use crate::listener::{Purpose, bind};
 use crate::peers;
-use crate::pool::{self, Pool, PoolHandle};
-use crate::rpc::{self, AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget};
 use crate::shared_chain::NodeChain;
-use crate::sql_metrics::DatabaseObserver;
-use crate::sync_status::SyncStatus;
-use crate::threads::{JoinOnDrop, NamedThread, spawn};
-use crate::traces::{self, TransactionTraces};
-use crate::tx_gossip;
-use crate::web_console::WebConsole;
 
 /// A running node.
 pub(crate) struct Node {
@@ -118,13 +114,19 @@ impl Node {
             None => None,
         };
         let database = sql_server.as_ref().map(|server| server.address);
-        let admin_token = AdminToken::create(home.admin_token())?;
+        let admin_token = AdminToken::create(home.admin_token())
+            .map_err(NodeError::io("write", &home.admin_token()))?;
         let (rpc_listener, rpc) = bind(settings.rpc.listen, Purpose::RPC, false)?;
         let (metrics_listener, metrics_address) =
             bind(settings.metrics.listen, Purpose::METRICS, false)?;
-        let console = WebConsole::bind(&settings.console, &network.genesis, may_move_console)?;
-        let console_address = console.as_ref().map(|console| console.address);
-        let head = load_chain_head(&replica)?;
+        let (console, console_address) = settings
+            .console
+            .enabled
+            .then(|| bind(settings.console.listen, Purpose::CONSOLE, may_move_console))
+            .transpose()?
+            .map(|(listener, address)| (WebConsole::new(listener, &network.genesis), address))
+            .unzip();
+        let head = ChainHead::load(&replica)?;
         set_initial_metrics(&metrics, &head, replica.store());
         let pool = start_pool(&settings, &head, replica.store(), &metrics)?;
         // Declared before the handles of the pool: on an error, those are dropped first,
@@ -216,7 +218,9 @@ impl Node {
                 (admin_token, Arc::clone(&health)),
             )
         };
-        let puzzles = rpc::PuzzleGate::new(&settings.rpc, context.genesis.hash(), shared.clock)?;
+        let puzzles =
+            pyralog_rpc::PuzzleGate::new(&settings.rpc, context.genesis.hash(), shared.clock)
+                .map_err(NodeError::Randomness)?;
         let sql_database = sql_server.as_ref().map(|server| server.database().clone());
         let anchors = anchor_settings(&context.genesis, home, &settings.database, rpc)?;
         let watched = (peers.clone(), sql_database);
@@ -241,7 +245,7 @@ impl Node {
             let tables = shared.tables(&context, server.database().downgrade());
             tasks.spawn(server.serve(tables, shared.stop.clone()));
         }
-        let server = rpc::serve(
+        let server = pyralog_rpc::serve(
             rpc_listener,
             console,
             Arc::new(context),
@@ -486,7 +490,7 @@ impl SharedHandles {
             peers: Box::new(move || {
                 let peers = peers.as_ref().map(SwarmHandle::peers);
                 let peers = peers.unwrap_or_default().into_iter();
-                peers.map(rpc::peer_view).collect()
+                peers.map(pyralog_rpc::peer_view).collect()
             }),
             database,
         })
@@ -517,27 +521,6 @@ fn open(
     let memory_max = settings.ledger.memory_max;
     let opened = Replica::open(&home.store(), &network.genesis, options, memory_max);
     opened.map_err(NodeError::from)
-}
-
-/// Returns the last durable block.
-pub(crate) fn load_chain_head(replica: &Replica) -> Result<ChainHead, NodeError> {
-    let tip = replica.ledger.info();
-    let value = replica.store().get(&StateKey::Chain);
-    let value = value.map_err(OpenError::from)?;
-    let chain = value.and_then(|value| ChainState::decode(&value).ok());
-    let missing = OpenError::Missing {
-        what: "base fee",
-        height: tip.height,
-    };
-    Ok(ChainHead {
-        height: tip.height,
-        block: tip.block,
-        time: tip.time,
-        state_root: tip.tree.root(),
-        chain: chain.ok_or(missing)?,
-        rules: tip.rules.clone(),
-        provable: replica.ledger.provable().cloned(),
-    })
 }
 
 /// Sets the initial values of the metrics.

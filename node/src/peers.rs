@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use pyralog_config::{P2pSettings, PeerNames};
+use pyralog_core::chain::{ChainHead, ValidatorKey};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
 use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmHandle, SwarmSettings};
@@ -12,7 +13,6 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-use crate::chain::{ChainHead, ValidatorKey};
 use crate::error::NodeError;
 use crate::home::{Home, read_text_if_exists, write_secret};
 use crate::inputs::ChainSpec;

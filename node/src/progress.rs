@@ -5,12 +5,11 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pyralog_core::chain::Feed;
+use pyralog_core::sync_status::SyncStatus;
 use pyralog_primitives::Height;
 use pyralog_telemetry::logs::StatusLine;
 use tokio::sync::watch;
-
-use crate::chain::Feed;
-use crate::sync_status::SyncStatus;
 
 /// Interval at which the status line is updated. Too low: needless work for the terminal.
 /// Too high: it seems to be stuck.

@@ -9,6 +9,7 @@ mod pyramid;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use pyralog_core::exit::Exit;
 use pyralog_server::{
     AccessError, ClusterMember, InvalidToken, JoinError, JoinRole, JoinToken, MemberDirError,
     MemberError,
@@ -23,7 +24,6 @@ pub(crate) use self::obelisk::run_obelisk;
 pub(crate) use self::pyramid::run_pyramid;
 use crate::args::Args;
 use crate::error::NodeError;
-use crate::exit::Exit;
 use crate::file_limits::raise_limit;
 use crate::home::read_text;
 use crate::run::init_log;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use pyralog_config::{LoadedConfig, LogFormat, Settings};
+use pyralog_core::chain::{ValidatorKey, retire_guard};
 use pyralog_failover::ValidatorMember;
 use pyralog_primitives::Address;
 use pyralog_safety::guard::guard_path;
@@ -15,7 +16,6 @@ use tokio::time::{sleep, timeout};
 use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
-use crate::chain::{ValidatorKey, retire_guard};
 use crate::database::{self, SqlThreads};
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;

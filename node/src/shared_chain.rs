@@ -12,6 +12,8 @@ use pyralog_chain::fees::{default_tip, fee_limit, signed_size};
 use pyralog_chain::membership::ValidatorState;
 use pyralog_chain::mempool::{Rejection, Source};
 use pyralog_chain::{ActionError, transaction_compute};
+use pyralog_core::chain::Feed;
+use pyralog_core::pool::{PoolHandle, QueueFull, SubmitError, SubmitResult};
 use pyralog_genesis::MembershipKind;
 use pyralog_pgwire::Interrupt;
 use pyralog_primitives::action::{Action, Name, SqlCommand};
@@ -32,9 +34,6 @@ use pyralog_types::storage::StorageError;
 use pyralog_types::{SqlError, SqlState};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
-
-use crate::chain::Feed;
-use crate::pool::{PoolHandle, QueueFull, SubmitError, SubmitResult};
 
 /// Time for which a commit or a proof waits for a block. Too low: slow networks report unknown results. Too
 /// high: clients of a network that has stopped wait long for an error.

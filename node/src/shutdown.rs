@@ -4,14 +4,14 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_core::chain::Halt;
+use pyralog_core::exit::Exit;
 use pyralog_store::Store;
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
-use crate::chain::Halt;
 use crate::error::NodeError;
-use crate::exit::Exit;
 use crate::node::Node;
 
 mod watchdog;

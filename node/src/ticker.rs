@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_core::chain::Feed;
+use pyralog_core::pool::PoolHandle;
+use pyralog_core::sync_status::SyncStatus;
+use pyralog_rpc::health::{clock_lag, clock_warning};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
-
-use crate::chain::Feed;
-use crate::health::{clock_lag, clock_warning};
-use crate::pool::PoolHandle;
-use crate::sync_status::SyncStatus;
 
 /// Interval of the events. Too low: they hide important ones. Too high: operators doubt
 /// that the node works.

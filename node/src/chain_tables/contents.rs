@@ -14,6 +14,7 @@ use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_records::Anchor;
+use pyralog_rpc::validator_views;
 use pyralog_store::{StateKind, View};
 use pyralog_types::storage::StorageError;
 use pyralog_types::{ColumnType, Datum, Text, Timestamp};
@@ -22,7 +23,6 @@ use serde_json::Value;
 
 use super::definitions::ChainTable;
 use super::{Sources, membership, to_bigint};
-use crate::rpc::validator_views;
 
 /// Number of anchors that are read at once.
 const ANCHORS_PER_READ: usize = 1_000;

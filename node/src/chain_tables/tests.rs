@@ -2,6 +2,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use pyralog_core::development;
 use pyralog_genesis::Genesis;
 use pyralog_kv::Options;
 use pyralog_primitives::{ByteCount, Hash};
@@ -14,7 +15,6 @@ use tempfile::TempDir;
 
 use super::definitions::ChainTable;
 use super::{ChainTables, Sources};
-use crate::development;
 
 fn open_database(directory: &Path) -> Database {
     let name = Name::new("test").unwrap();

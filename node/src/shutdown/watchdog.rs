@@ -18,13 +18,13 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use pyralog_core::exit::Exit;
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::runtime::Runtime;
 use tokio::sync::{oneshot, watch};
 
 use super::STOP_TIMEOUT;
 use crate::error::NodeError;
-use crate::exit::Exit;
 
 /// Timeout for the final message, and then for `exit`. The reader of standard error and
 /// the disk may be stuck. Too low: a machine under load loses the message and the exit

@@ -1,0 +1,237 @@
+//! Health checks of the node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use pyralog_api::{CheckStatus, CheckView, HealthView};
+use pyralog_core::chain::{Clock, Feed};
+use pyralog_core::sync_status::SyncStatus;
+use pyralog_kv::DiskSpace;
+use pyralog_primitives::{DurationMs, TimestampMs};
+use pyralog_session::Database;
+use pyralog_store::Store;
+use pyralog_swarm::SwarmHandle;
+use pyralog_telemetry::health::{Check, CheckState, HealthReport};
+use pyralog_telemetry::metrics::Metrics;
+use tokio::sync::watch;
+
+use crate::sql_metrics::update_usage;
+
+/// Interval at which the node checks free disk space and peers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The chain counts as stuck if no block has arrived for this many block intervals …
+const STUCK_INTERVALS: u64 = 10;
+/// … and for at least this time.
+const STUCK_MIN: DurationMs = DurationMs::new(10_000);
+/// Maximum time by which a block may be ahead of the clock: each block has a later
+/// timestamp than its parent.
+const CLOCK_LAG_MAX: DurationMs = DurationMs::new(500);
+
+/// Inputs of the health checks.
+pub struct Health {
+    /// Store of the chain.
+    pub store: Arc<Store>,
+    /// Publishes durable blocks.
+    pub feed: Arc<Feed>,
+    /// Metrics of the node.
+    pub metrics: Arc<Metrics>,
+    /// Sync status.
+    pub syncing: Arc<SyncStatus>,
+    /// Start time of the node.
+    pub started: TimestampMs,
+    /// Set while the free disk space is below its reserve.
+    pub is_disk_low: Arc<AtomicBool>,
+    /// Set if a remote signer has the validator key.
+    pub has_remote_signer: bool,
+}
+
+impl Health {
+    /// Checks disk space, peers and the SQL database every second until the node stops.
+    pub async fn run(
+        self: Arc<Self>,
+        (peers, database): (Option<SwarmHandle>, Option<Database>),
+        mut stop: watch::Receiver<bool>,
+    ) {
+        loop {
+            self.check_disk_space();
+            if let Some(peers) = &peers {
+                self.update_peer_metrics(peers);
+            }
+            if let Some(database) = &database {
+                update_usage(&self.metrics, database);
+            }
+            tokio::select! {
+                _ = stop.wait_for(|stop| *stop) => return,
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            }
+        }
+    }
+
+    /// Updates the peer metrics.
+    fn update_peer_metrics(&self, handle: &SwarmHandle) {
+        let p2p = &self.metrics.p2p;
+        p2p.set_peers(handle.peers().len());
+        p2p.set_bans(handle.bans().len());
+    }
+
+    /// Updates the free disk space.
+    pub fn check_disk_space(&self) {
+        let room = match self.store.disk_space() {
+            Ok(room) => room,
+            Err(error) => {
+                tracing::warn!(%error, "cannot read the free disk space");
+                return;
+            }
+        };
+        let (free, is_low) = match room {
+            DiskSpace::Enough { free } => (free, false),
+            DiskSpace::Low { free, .. } => (free, true),
+        };
+        self.metrics.store.set_free(free);
+        let was_low = self.is_disk_low.swap(is_low, Ordering::Relaxed);
+        match (was_low, is_low) {
+            (false, true) => tracing::error!(
+                free = free.get(),
+                "DISK_LOW: the node rejects transactions until disk space is freed"
+            ),
+            (true, false) => tracing::info!(
+                free = free.get(),
+                "enough disk space again, transactions are accepted"
+            ),
+            _ => {}
+        }
+    }
+
+    /// Runs all health checks.
+    pub fn report(&self) -> HealthReport {
+        let check = |name, state| Check { name, state };
+        let mut checks = vec![
+            check("store", self.store_state()),
+            check("disk", self.disk_state()),
+            check("chain", self.chain_state()),
+            check("clock", self.clock_state()),
+        ];
+        checks.extend(
+            self.has_remote_signer
+                .then(|| check("signer", self.signer_state())),
+        );
+        HealthReport { checks }
+    }
+
+    /// Runs all health checks for an RPC client.
+    pub(crate) fn view(&self) -> HealthView {
+        let checks = self.report().checks.into_iter().map(|check| {
+            let (status, detail) = match check.state {
+                CheckState::Ok => (CheckStatus::Ok, None),
+                CheckState::Warn(detail) => (CheckStatus::Warning, Some(detail)),
+                CheckState::Failed(detail) => (CheckStatus::Failed, Some(detail)),
+            };
+            let name = check.name.to_owned();
+            CheckView {
+                name,
+                status,
+                detail,
+            }
+        });
+        HealthView {
+            checks: checks.collect(),
+            time: Clock::now(),
+        }
+    }
+
+    fn signer_state(&self) -> CheckState {
+        if self.metrics.consensus.is_signer_down() {
+            CheckState::Failed(
+                "the validator is waiting for its remote signer; see the log for the cause"
+                    .to_owned(),
+            )
+        } else {
+            CheckState::Ok
+        }
+    }
+
+    fn store_state(&self) -> CheckState {
+        match self.store.stopped() {
+            None => CheckState::Ok,
+            Some(stopped) => CheckState::Failed(stopped.to_string()),
+        }
+    }
+
+    fn disk_state(&self) -> CheckState {
+        if self.is_disk_low.load(Ordering::Relaxed) {
+            let what =
+                "DISK_LOW: less disk space than store.free_bytes_min is free; free some space";
+            CheckState::Failed(what.to_owned())
+        } else {
+            CheckState::Ok
+        }
+    }
+
+    fn chain_state(&self) -> CheckState {
+        let interval = self
+            .feed
+            .head()
+            .rules
+            .config
+            .consensus
+            .current
+            .finality_delay();
+        let limit = (interval.get() * STUCK_INTERVALS).max(STUCK_MIN.get());
+        if self.syncing.is_syncing() {
+            return self.syncing_state(DurationMs::new(limit));
+        }
+        let head = self.feed.head();
+        let since = head.time.max(self.started);
+        let age = Clock::now().get().saturating_sub(since.get());
+        if age <= limit {
+            return CheckState::Ok;
+        }
+        let (height, seconds) = (head.height, age / 1000);
+        CheckState::Failed(format!(
+            "no new block for {seconds} s, since height {height}; see the log for the cause"
+        ))
+    }
+
+    /// Returns the state of a syncing node. The check fails if no blocks arrive, whatever
+    /// the cause.
+    fn syncing_state(&self, limit: DurationMs) -> CheckState {
+        let (height, target) = (self.feed.head().height, self.syncing.target());
+        let what = if target > height {
+            format!("behind the network, at height {height} of {target}")
+        } else {
+            format!("at height {height}; no peer has reported the height of the network yet")
+        };
+        let still = self.syncing.time_since_progress();
+        if still <= Duration::from_millis(limit.get()) {
+            return CheckState::Warn(what);
+        }
+        let seconds = still.as_secs();
+        CheckState::Failed(format!(
+            "{what}; no new block for {seconds} s, see the log for the cause"
+        ))
+    }
+
+    fn clock_state(&self) -> CheckState {
+        match clock_lag(self.feed.head().time) {
+            None => CheckState::Ok,
+            Some(lag) => CheckState::Warn(clock_warning(lag)),
+        }
+    }
+}
+
+/// Returns how far the machine's clock is behind the last block, if it is more than the
+/// tolerance.
+pub fn clock_lag(head: TimestampMs) -> Option<DurationMs> {
+    let lag = head.get().saturating_sub(Clock::now().get());
+    (lag > CLOCK_LAG_MAX.get()).then(|| DurationMs::new(lag))
+}
+
+/// Returns the warning about a clock that is behind.
+pub fn clock_warning(lag: DurationMs) -> String {
+    let seconds = lag.get().div_ceil(1000);
+    format!(
+        "the clock of this machine is {seconds} s behind the last block; until it has caught up, \
+         each block has a timestamp 1 ms after its parent; check the clock"
+    )
+}

@@ -220,7 +220,7 @@ settings! {
         /// Line format: pretty for people, logfmt or json for machines.
         format: LogFormat = "pretty", ANY;
         /// Log level: error, warn, info, debug or trace, optionally per module, as in
-        /// `info,pyralog_store=debug`.
+        /// `info,pyralog_core=debug`.
         filter: String = "info", ANY;
     }
     /// SQL database, for `psql` and other clients.

@@ -87,7 +87,7 @@ impl Peers {
     /// All later blocks wait for the next one (`is_next`). So it is requested from a peer
     /// that has delivered blocks, if one is available, even beyond the limit of open
     /// requests. Otherwise peers could delay the sync by claiming the next block and
-    /// disconnecting, one after the other.
+    /// disconnecting, one after the other. Repeated failures end this preference.
     pub(crate) fn choose_peer(
         &self,
         height: Height,
@@ -98,7 +98,8 @@ impl Peers {
         let able = self.0.iter().filter_map(|(id, peer)| {
             let claimed = peer.claimed_height.filter(|claimed| *claimed >= height)?;
             let open = open_count(id);
-            let is_preferred = is_next && peer.has_delivered;
+            let is_preferred =
+                is_next && peer.has_delivered && peer.failures <= TOLERATED_FAILURE_COUNT_MAX;
             let open_max = if peer.failures == 0 {
                 PEER_REQUEST_COUNT_MAX
             } else {

@@ -513,6 +513,28 @@ fn responses_to_later_requests_do_not_postpone_the_timeout_of_the_next_block() {
 }
 
 #[test]
+fn peers_that_delivered_once_cannot_take_turns_in_refusing_the_next_block() {
+    let mut sync = BlockSync::<Block>::new(RequestId::new(0));
+    for peer in (0..3).map(peer_id) {
+        sync.on_connected(peer);
+        sync.on_status(peer, Height::FIRST);
+        sync.peers.on_success(peer, false);
+    }
+    let honest = peer_id(3);
+    sync.on_connected(honest);
+    sync.on_status(honest, Height::FIRST);
+
+    let mut now = 0;
+    let is_asked = (0..20).any(|_| {
+        let get = sync.poll_requests(Tick::new(now))[0];
+        now += RESPONSE_TIMEOUT_MICROS - 1;
+        sync.on_busy(get.to, get.request, Tick::new(now));
+        get.to == honest
+    });
+    assert!(is_asked);
+}
+
+#[test]
 fn honest_peers_share_the_requests_without_overlap() {
     let mut world = World::new(1, &[Kind::Honest; 4]);
     let tick = world.tick();

@@ -40,7 +40,8 @@ impl AdminToken {
         getrandom::fill(bytes.as_mut()).map_err(io::Error::other)?;
         let text = Zeroizing::new(format!("{}\n", Hash::new(*bytes)));
         // Only its owner can read a temporary file.
-        let mut file = NamedTempFile::new_in(path.parent().unwrap_or(Path::new(".")))?;
+        let home = path.parent().unwrap_or(Path::new("."));
+        let mut file = NamedTempFile::with_prefix_in("admin-token.", home)?;
         file.write_all(text.as_bytes())?;
         file.persist(&path)?;
         Ok(Self { path })

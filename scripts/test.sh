@@ -21,7 +21,7 @@ check_build_is_shared() {
     exec 2>&1
     export CARGO_TERM_COLOR=never
     IS_NESTED_PHASE=1 scripts/programs.sh pyralog-node pyralog &&
-      scripts/crate.sh test lock '' --no-run &&
+      scripts/crate.sh test io '' --no-run &&
       scripts/crate.sh test sql queries --no-run
   ) && ! grep -q ' Compiling [^ ]* v' <<<"$log" && return
   echo "$log"

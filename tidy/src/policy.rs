@@ -8,8 +8,8 @@
 pub(crate) enum Component {
     Primitives,
     Keys,
-    /// Lock files; not pure.
-    Lock,
+    /// Files and sockets; not pure.
+    Io,
     Genesis,
     Zk,
     Consensus,
@@ -53,9 +53,9 @@ pub(crate) enum Component {
 }
 
 use Component::{
-    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Keys, Kv,
-    Lock, Node, P2p, Primitives, Records, Safety, Sim, Sql, Store, TestSupport, Testnet, Tidy,
-    Tree, Types, Zk,
+    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Io, Keys,
+    Kv, Node, P2p, Primitives, Records, Safety, Sim, Sql, Store, TestSupport, Testnet, Tidy, Tree,
+    Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
@@ -98,12 +98,12 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
 const POLICIES: &[(&str, Component, &[Component])] = &[
     ("primitives", Primitives, &[]),
     ("primitives/keys", Keys, &[Primitives]),
-    ("primitives/lock", Lock, &[]),
+    ("primitives/io", Io, &[]),
     ("genesis", Genesis, &[Primitives]),
     ("zk", Zk, &[Primitives]),
     ("zk/*", Zk, &[Primitives, Zk]),
     ("consensus", Consensus, &[Primitives]),
-    ("consensus/files", Files, &[Primitives, Lock, Safety]),
+    ("consensus/files", Files, &[Primitives, Io, Safety]),
     ("consensus/safety", Safety, &[Primitives, Consensus]),
     (
         "consensus/forks",
@@ -118,7 +118,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("consensus/*", Engine, &[Primitives, Consensus]),
     ("p2p", P2p, &[Primitives]),
     ("p2p/swarm", P2p, &[Primitives, P2p]),
-    ("cluster/kv", Kv, &[Primitives, Lock]),
+    ("cluster/kv", Kv, &[Primitives, Io]),
     ("cluster/records", Records, &[Primitives]),
     ("cluster/types", Types, &[Primitives, Records]),
     ("cluster/sql", Sql, &[Primitives, Records, Types]),
@@ -130,11 +130,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         &[Primitives, Kv, Records, Types, Cluster],
     ),
     ("cluster/catalog", Sql, &[Types, Sql]),
-    ("cluster/raft", Cluster, &[Primitives, Lock, Kv]),
+    ("cluster/raft", Cluster, &[Primitives, Io, Kv]),
     (
         "cluster/*",
         Cluster,
-        &[Primitives, Lock, Kv, Records, Types, Sql, Cluster],
+        &[Primitives, Io, Kv, Records, Types, Sql, Cluster],
     ),
     ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Types, Sql]),
     ("chain/tree", Tree, &[Primitives]),

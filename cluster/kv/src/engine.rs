@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use pyralog_lock::LockFile;
+use pyralog_io::lock::LockFile;
 use pyralog_primitives::codec::Canonical;
 use rocksdb::properties::{CUR_SIZE_ACTIVE_MEM_TABLE, NUM_IMMUTABLE_MEM_TABLE};
 use rocksdb::{

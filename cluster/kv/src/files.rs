@@ -20,7 +20,7 @@ use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use pyralog_lock::{LockError, LockFile};
+use pyralog_io::lock::{LockError, LockFile};
 use pyralog_primitives::Hash;
 
 use crate::database::DatabaseKind;

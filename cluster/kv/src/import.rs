@@ -6,7 +6,7 @@
 use std::marker::PhantomData;
 use std::path::Path;
 
-use pyralog_lock::LockFile;
+use pyralog_io::lock::LockFile;
 
 use crate::database::{DatabaseMetadata, Meta, MetaKey, MetaValue};
 use crate::engine::{Batch, Durability, Engine};

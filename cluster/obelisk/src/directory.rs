@@ -19,7 +19,7 @@ use std::fs::OpenOptions;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use pyralog_lock::{LockError, LockFile};
+use pyralog_io::lock::{LockError, LockFile};
 
 use crate::clock::ScarabTime;
 use crate::error::{OpenError, io_error};

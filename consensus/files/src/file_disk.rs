@@ -6,7 +6,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use pyralog_lock::{LockError, LockFile};
+use pyralog_io::lock::{LockError, LockFile};
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 

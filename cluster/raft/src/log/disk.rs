@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use borsh::BorshSerialize as _;
-use pyralog_lock::{LockError, LockFile};
+use pyralog_io::lock::{LockError, LockFile};
 
 use super::error::OpenError;
 use super::index::{FramePosition, Index, Location, Record};

@@ -1,0 +1,3 @@
+//! Access to files and sockets that all parts of Pyralog share.
+
+pub mod lock;

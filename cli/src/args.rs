@@ -88,7 +88,7 @@ pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, Va
 
 use crate::endpoint::NodeUrl;
 use crate::zk::ZkCommand;
-use pyralog_console::Format;
+use pyralog_terminal::Format;
 
 /// Use Pyralog databases and networks.
 #[derive(Debug, Parser)]

@@ -60,8 +60,8 @@ use crate::args::{
 use crate::context::Context;
 use crate::error::CliError;
 use crate::keyring::Keyring;
-use pyralog_console::Console;
-use pyralog_console::Exit;
+use pyralog_terminal::Console;
+use pyralog_terminal::Exit;
 
 /// Runs the command.
 pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {

@@ -13,9 +13,9 @@ use crate::guards::Guards;
 use crate::keyring::Keyring;
 use crate::node::NodeClient;
 use crate::sql::ServerUrl;
-use pyralog_console::Console;
-use pyralog_console::ConsoleError;
-use pyralog_console::files;
+use pyralog_terminal::Console;
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::files;
 
 /// File in the home directory to which a node writes its admin token.
 const ADMIN_TOKEN_FILE: &str = "admin-token";

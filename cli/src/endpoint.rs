@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use crate::error::CliError;
-use pyralog_console::files;
+use pyralog_terminal::files;
 
 /// Environment variable with the URL of a node.
 pub(crate) const NODE_VARIABLE: &str = "PYRALOG_NODE";

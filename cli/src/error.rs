@@ -6,7 +6,6 @@ use std::path::PathBuf;
 
 use hyper::Uri;
 use pyralog_api::Cursor;
-use pyralog_console::ConsoleError;
 use pyralog_genesis::{GenesisError, ParameterError, Problem};
 use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, UnlockError};
 use pyralog_light::timestamp::CertificateFileError;
@@ -18,6 +17,7 @@ use pyralog_primitives::{
     Address, Amount, BadSignature, GenesisHash, Hash, Height, RulesVersion, WeakKey,
 };
 use pyralog_safety::guard::{ImportError, InterchangeError};
+use pyralog_terminal::ConsoleError;
 
 use crate::commands::auction::AuctionError;
 use crate::commands::evidence::EvidenceFileError;

@@ -1,12 +1,12 @@
 //! Exit codes of errors; [`Exit`] defines their meaning.
 
-use pyralog_console::{CommandError, Exit};
 use pyralog_keys::KeystoreError;
 use pyralog_light::{LightError, ProviderError};
 use pyralog_mirror::MirrorError;
 use pyralog_multisite::GossipError;
 use pyralog_safety::guard::ImportError;
 use pyralog_session::AcceptClockError;
+use pyralog_terminal::{CommandError, Exit};
 
 use crate::commands::light_client::LightClientError;
 use crate::commands::snapshot::SnapshotError;
@@ -244,8 +244,8 @@ mod tests {
     use std::io::{Error, ErrorKind};
     use std::path::PathBuf;
 
-    use pyralog_console::ConsoleError;
     use pyralog_keys::{ForeignFile, PasswordError, UnlockError};
+    use pyralog_terminal::ConsoleError;
 
     use super::*;
 

@@ -14,8 +14,8 @@ use pyralog_safety::guard::{
 };
 
 use crate::error::CliError;
-use pyralog_console::Console;
-use pyralog_console::ConsoleError;
+use pyralog_terminal::Console;
+use pyralog_terminal::ConsoleError;
 
 /// Maximum number of files that are listed. A directory with more is not a guard
 /// directory.

@@ -9,8 +9,8 @@ use pyralog_primitives::{Address, SecretKey};
 
 use crate::error::CliError;
 use crate::key_name::KeyName;
-use pyralog_console::ConsoleError;
-use pyralog_console::files::{self, Access, StagedFile};
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::files::{self, Access, StagedFile};
 
 /// Maximum number of files that are listed. A directory with more is not a keyring.
 const FILE_COUNT_MAX: usize = 10_000;

@@ -10,7 +10,7 @@
 //! - text from untrusted sources, on the chain or from a node, is sanitized so that it
 //!   cannot control the terminal ([`describe`]);
 //! - a file is written completely or not at all, and a key is never overwritten;
-//! - the exit code tells which kind of action is needed ([`pyralog_console::Exit`]).
+//! - the exit code tells which kind of action is needed ([`pyralog_terminal::Exit`]).
 
 mod account_ref;
 mod args;
@@ -44,5 +44,5 @@ use crate::args::Args;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    pyralog_console::run(|args: &Args| args.global.output, commands::run)
+    pyralog_terminal::run(|args: &Args| args.global.output, commands::run)
 }

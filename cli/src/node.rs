@@ -23,7 +23,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use crate::describe::sanitize;
 use crate::endpoint::{Endpoint, NodeUrl, UrlSource};
 use crate::error::CliError;
-use pyralog_console::Exit;
+use pyralog_terminal::Exit;
 
 /// Timeout of a request. Too low: a busy node seems unreachable. Too high: the user waits
 /// long for a dead node.

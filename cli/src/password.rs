@@ -9,10 +9,10 @@ use pyralog_keys::Password;
 use zeroize::Zeroizing;
 
 use crate::error::CliError;
-use pyralog_console::Console;
-use pyralog_console::ConsoleError;
-use pyralog_console::files;
-use pyralog_console::input::{display_name, is_stdin, warn_if_others_can_read};
+use pyralog_terminal::Console;
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::files;
+use pyralog_terminal::input::{display_name, is_stdin, warn_if_others_can_read};
 
 /// Maximum size of a password file. Only its first line is used; a larger file is an
 /// error.

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use pyralog_console::input::{STDIN, is_stdin, read};
-use pyralog_console::{Console, ConsoleError};
+use pyralog_terminal::input::{STDIN, is_stdin, read};
+use pyralog_terminal::{Console, ConsoleError};
 use zeroize::Zeroizing;
 
 /// Source of a payload: an argument, a file, or standard input, which is the default.

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use pyralog_api::StatementView;
-use pyralog_console::{Console, files};
 use pyralog_primitives::Hash;
 use pyralog_primitives::zk::{Groth16Proof, StatementId};
 use pyralog_prover::{
     Circuit, CircuitKey, DevCircuit, ImportError, KEY_FILE_BYTES_MAX, ProveError, import_zkey,
     unsafe_setup,
 };
+use pyralog_terminal::{Console, files};
 
 use crate::args::ProvingKeySource;
 use crate::error::CliError;

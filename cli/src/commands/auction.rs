@@ -2,7 +2,6 @@
 
 use pyralog_api::PyralogClient;
 use pyralog_chain::auction::{AuctionState, bid_context};
-use pyralog_console::format_table;
 use pyralog_genesis::format_time;
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::auction::AuctionAction;
@@ -10,6 +9,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{FieldElement, Groth16Proof, StatementId};
 use pyralog_primitives::{Amount, SecretKey};
 use pyralog_prover::DevCircuit;
+use pyralog_terminal::format_table;
 use pyralog_zk::groth16::encode_field;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::Units;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
 use pyralog_api::{PyralogClient, RpcErrorKind, Subject};
-use pyralog_console::{Console, Exit, format_table, genesis};
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
@@ -13,6 +12,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_pyramid::{AuditReport, PartitionId, PartitionSnapshot};
 use pyralog_records::{Anchor, AnchorError, AnchoredLog, ColumnValues, push_value};
+use pyralog_terminal::{Console, Exit, format_table, genesis};
 use pyralog_types::parse_cell;
 use serde::Serialize;
 

@@ -7,7 +7,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use hyper::Uri;
-use pyralog_console::files::{self, Access, StagedFile};
+use pyralog_terminal::files::{self, Access, StagedFile};
 use serde_json::{Map, Value, json};
 use tokio::runtime;
 

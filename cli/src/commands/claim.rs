@@ -15,7 +15,7 @@ use pyralog_primitives::state_proof::StateProof;
 use serde_json::{Value, json};
 
 use crate::describe::{EventText, attributes_json, key_text, receipt_rows, value_text};
-use pyralog_console::Row;
+use pyralog_terminal::Row;
 
 /// Returns the kind of a claim, for JSON output.
 pub(super) const fn kind(claim: &Claim) -> &'static str {

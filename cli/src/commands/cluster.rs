@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::net::ToSocketAddrs as _;
 use std::path::{Path, PathBuf};
 
-use pyralog_console::{Console, Exit};
 use pyralog_obelisk::Client as IdClient;
 use pyralog_server::{ClusterClient, ClusterStatus, JoinRole, MemberDir};
+use pyralog_terminal::{Console, Exit};
 use serde::Serialize;
 use tokio::runtime::{Builder, Runtime};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use pyralog_console::{Console, Row, format_rows, genesis};
+use pyralog_terminal::{Console, Row, format_rows, genesis};
 use serde_json::json;
 
 use crate::error::CliError;
@@ -40,6 +40,6 @@ pub(super) fn explain(file: &Path, console: &Console) -> Result<(), CliError> {
 fn wrap(name: &'static str, text: &str) -> Vec<Row> {
     let names = std::iter::once(name).chain(std::iter::repeat(""));
     names
-        .zip(pyralog_console::wrap(text, VALUE_WIDTH_MAX))
+        .zip(pyralog_terminal::wrap(text, VALUE_WIDTH_MAX))
         .collect()
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use pyralog_console::{Console, format_table};
 use pyralog_kv::Options;
 use pyralog_primitives::{Hash, LeafCount, TimestampMs};
 use pyralog_pyramid::{PartitionId, PartitionSummary, Pyramid};
 use pyralog_session::{Database, ROWS};
+use pyralog_terminal::{Console, format_table};
 use serde::Serialize;
 
 use super::serve;

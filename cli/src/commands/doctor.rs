@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::UNIX_EPOCH;
 
-use pyralog_console::{Exit, wrap};
 use pyralog_primitives::TimestampMs;
+use pyralog_terminal::{Exit, wrap};
 use serde::Serialize;
 
 use super::node_report::NodeReport;

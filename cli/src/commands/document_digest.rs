@@ -8,8 +8,8 @@ use pyralog_primitives::Hash;
 
 use crate::args::Document;
 use crate::error::CliError;
-use pyralog_console::ConsoleError;
-use pyralog_console::input;
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::input;
 
 impl Document {
     /// Fails if both the document and a password come from standard input.

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use pyralog_api::PyralogClient;
-use pyralog_console::{Console, format_table, genesis, input};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::vote::{Evidence, EvidenceError, VoteKind};
 use pyralog_primitives::{GenesisHash, Height, PublicKey};
+use pyralog_terminal::{Console, format_table, genesis, input};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -7,8 +7,8 @@ use crate::args::FetchGenesis;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::sending::fetch_genesis;
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::input;
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::input;
 
 #[derive(Serialize)]
 struct FetchedView<'a> {

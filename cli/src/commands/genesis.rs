@@ -12,9 +12,9 @@ use serde::Serialize;
 
 use crate::args::NewGenesis;
 use crate::error::CliError;
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::input;
-use pyralog_console::{Console, format_table, genesis};
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::input;
+use pyralog_terminal::{Console, format_table, genesis};
 
 #[derive(Serialize)]
 struct NewView<'a> {

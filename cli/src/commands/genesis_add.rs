@@ -21,10 +21,10 @@ use crate::error::CliError;
 use crate::key_name::KeyName;
 use crate::keyring::Keyring;
 use crate::password::{self, Purpose};
-use pyralog_console::ConsoleError;
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::input;
-use pyralog_console::{Console, genesis};
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::input;
+use pyralog_terminal::{Console, genesis};
 
 #[derive(Serialize)]
 struct AccountView {

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use pyralog_client::TrustedCertificates;
-use pyralog_console::files;
 use pyralog_multisite::{Agent, Endpoint, Event, GossipError, TableSpec};
+use pyralog_terminal::files;
 use serde::Serialize;
 use tokio::runtime;
 

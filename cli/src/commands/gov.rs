@@ -5,7 +5,6 @@ use std::path::Path;
 
 use pyralog_chain::membership::{Economy, OpenProposals, ProposalState, ProposalStatus};
 use pyralog_chain::{ActionError, ConsensusChange};
-use pyralog_console::{Console, Row, format_rows};
 use pyralog_genesis::{Consensus, ConsensusKind, MembershipKind, RULES_VERSION_MAX, format_time};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::codec::List;
@@ -16,6 +15,7 @@ use pyralog_primitives::staking::Registration;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::zk::{Relation, StatementId};
 use pyralog_primitives::{Amount, Height, ParameterValue, ProposalId, RulesVersion};
+use pyralog_terminal::{Console, Row, format_rows};
 use pyralog_zk::groth16::KeyHash;
 use serde_json::json;
 

@@ -14,9 +14,9 @@ use crate::args::{ExportGuard, GuardCommand, ImportGuard, ShowGuard};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::guards::{self, OpenGuard};
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::format_table;
-use pyralog_console::input;
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::format_table;
+use pyralog_terminal::input;
 
 pub(super) fn run(verb: &GuardCommand, context: &Context<'_>) -> Result<(), CliError> {
     match verb {

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{Console, input};
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::zk::KEY_BYTES_MAX;
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{Console, input};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -6,7 +6,7 @@ use pyralog_primitives::{Address, PublicKey};
 use serde::Serialize;
 
 use crate::keyring::StoredKey;
-use pyralog_console::format_table;
+use pyralog_terminal::format_table;
 
 /// Public data of a key.
 #[derive(Serialize)]

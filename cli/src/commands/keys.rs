@@ -9,8 +9,8 @@ use crate::error::CliError;
 use crate::key_name::KeyRef;
 use crate::keyring::{Keyring, StoredKey};
 use crate::password::{self, Purpose};
-use pyralog_console::Exit;
-use pyralog_console::{Console, format_table};
+use pyralog_terminal::Exit;
+use pyralog_terminal::{Console, format_table};
 
 /// Maximum size of a text to sign. It is in memory twice; for larger files, sign the
 /// hash.

@@ -21,13 +21,13 @@ use super::timestamps::TimestampView;
 use super::witnesses::WitnessedView;
 use super::{claim, rows, shared, timestamps, witnesses};
 use crate::args::VerifyProof;
-use pyralog_console::ConsoleError;
+use pyralog_terminal::ConsoleError;
 
 use crate::error::CliError;
 use crate::proof_file_error::ProofFileError;
-use pyralog_console::input;
-use pyralog_console::{Console, genesis};
-use pyralog_console::{Row, format_rows};
+use pyralog_terminal::input;
+use pyralog_terminal::{Console, genesis};
+use pyralog_terminal::{Row, format_rows};
 
 #[derive(Serialize)]
 struct ProvedView<'a> {

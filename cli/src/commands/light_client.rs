@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use pyralog_api::PyralogClient;
-use pyralog_console::{format_table, genesis};
 use pyralog_genesis::{format_period, format_time};
 use pyralog_light::{Divergence, LightError, TrustedState};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{DurationMs, Height, PublicKey, TimestampMs};
+use pyralog_terminal::{format_table, genesis};
 use serde_json::json;
 use tokio::runtime;
 

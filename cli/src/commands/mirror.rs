@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
-use pyralog_console::Console;
 use pyralog_mirror::{Mirror, Progress};
+use pyralog_terminal::Console;
 use tokio::runtime;
 use tokio_postgres::Config;
 

@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::{Exit, format_table, genesis};
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::codec::Canonical;
@@ -15,6 +13,8 @@ use pyralog_primitives::text::{decode_hex, encode_hex};
 use pyralog_primitives::tree_head::SignedTreeHead;
 use pyralog_primitives::{Address, DurationMs, LeafCount, TimestampMs};
 use pyralog_records::{Anchor, AnchoredLog, MonitorProblem, MonitorState, TreeHeadUpdate};
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::{Exit, format_table, genesis};
 use serde::Serialize;
 use tokio::runtime;
 use tokio::time::timeout;

@@ -7,8 +7,6 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use pyralog_api::PyralogClient;
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{ConsoleError, Exit, format_table, genesis};
 use pyralog_genesis::document::{
     NewDocument, account_entry, new_document, operator_lines, validator_entry,
 };
@@ -16,6 +14,8 @@ use pyralog_genesis::{ConsensusKind, Genesis, MembershipKind, PeerAddress};
 use pyralog_primitives::staking::{GentxFields, Moniker};
 use pyralog_primitives::state::{MissedBlocksState, StateKey};
 use pyralog_primitives::{Address, Amount, BasisPoints, Hash, PublicKey, Signature};
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{ConsoleError, Exit, format_table, genesis};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zeroize::Zeroizing;

@@ -18,8 +18,8 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::node::{NodeClient, NodeError};
 use crate::timeout::Timeout;
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::input;
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::input;
 
 /// Interval between requests for a proof that does not exist yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -26,8 +26,8 @@ use crate::describe::{key_text, receipt_rows, sanitize, value_preview, value_tex
 use crate::error::CliError;
 use crate::node::NodeClient;
 use crate::payload::PayloadSource;
-use pyralog_console::format_table;
-use pyralog_console::{Row, format_rows};
+use pyralog_terminal::format_table;
+use pyralog_terminal::{Row, format_rows};
 
 pub(super) fn run(verb: &QueryCommand, context: &Context<'_>) -> Result<(), CliError> {
     match verb {

@@ -7,7 +7,6 @@
 use std::path::Path;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_console::{Console, format_table, input};
 use pyralog_genesis::Genesis;
 use pyralog_primitives::Hash;
 use pyralog_primitives::codec::{Canonical, DecodeError, List};
@@ -16,6 +15,7 @@ use pyralog_prover::DevCircuit;
 use pyralog_records::{
     Column, DisclosedField, DisclosedValue, DisclosedValues, ROW_PROOF_BYTES_MAX, RowProof,
 };
+use pyralog_terminal::{Console, format_table, input};
 use pyralog_types::{cell_text, parse_cell};
 use pyralog_zk::column_range::{Bounds, ColumnRange, ColumnRangeCircuit};
 use pyralog_zk::groth16::{

@@ -9,13 +9,13 @@ mod sequencer;
 
 use pyralog_api::{PyralogClient, StatementView};
 use pyralog_chain::rollup::{PriorityRequest, RollupState};
-use pyralog_console::format_table;
 use pyralog_genesis::{format_period, format_time};
 use pyralog_primitives::action::{Action, Name};
 use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Amount, GenesisHash, LeafIndex, RollupAccountId};
 use pyralog_rollup::{BatchError, InvalidState, RollupReplica, RollupReplicaUpdate};
+use pyralog_terminal::format_table;
 use pyralog_zk::rollup::{RollupSigner, RollupSystem, TransitionError};
 use serde_json::json;
 

@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
-use pyralog_console::format_rows;
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::{decode_hex, encode_hex};
 use pyralog_primitives::{Address, GenesisHash, Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, ProvedRow, ProvedValue, ProvedVersion, RowProof};
+use pyralog_terminal::format_rows;
 use pyralog_types::cell_text;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -22,7 +22,7 @@ use crate::describe::{HEX_PREFIX, sanitize, value_preview};
 use crate::error::CliError;
 use crate::proof_file_error::ProofFileError;
 use crate::sql::Client;
-use pyralog_console::{format_table, input};
+use pyralog_terminal::{format_table, input};
 
 /// Reason why writing text into memory succeeds.
 const STRING: &str = "writing to a string cannot fail";

@@ -18,9 +18,9 @@ use crate::error::CliError;
 use crate::key_name::KeyName;
 use crate::keyring::{Keyring, StagedKey};
 use crate::password::{self, Purpose};
-use pyralog_console::Console;
-use pyralog_console::ConsoleError;
-use pyralog_console::input::{self, STDIN};
+use pyralog_terminal::Console;
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::input::{self, STDIN};
 
 /// Number of words in a row of a printed mnemonic.
 const WORDS_PER_ROW: usize = 6;

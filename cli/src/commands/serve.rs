@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use pyralog_anchor::AnchorSettings;
-use pyralog_console::{Console, genesis};
 use pyralog_genesis::Genesis;
 use pyralog_kv::Options;
 use pyralog_pgwire::Settings;
@@ -15,6 +14,7 @@ use pyralog_primitives::{Address, SecretKey};
 use pyralog_server::{Access, AccessOptions, LeaderTask, Member, MemberDir, load_keeper_key};
 use pyralog_session::{Database, Users};
 use pyralog_sql::catalog::Name;
+use pyralog_terminal::{Console, genesis};
 use tokio::net::TcpListener;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};

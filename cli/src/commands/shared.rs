@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use pyralog_console::{format_rows, format_table};
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::codec::Canonical as _;
@@ -10,6 +9,7 @@ use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, TimestampMs};
 use pyralog_records::ProvedValue;
 use pyralog_sql::shared::{ProvedCell, SharedRowProof};
+use pyralog_terminal::{format_rows, format_table};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::runtime;

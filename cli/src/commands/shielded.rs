@@ -19,8 +19,6 @@ use pyralog_api::{PyralogClient, Subject};
 use pyralog_chain::fees::{default_tip, fee_limit};
 use pyralog_chain::shielded::ShieldedPool;
 use pyralog_chain::transaction_compute;
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{Row, format_rows, format_table};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::chain_proof::Claim;
 use pyralog_primitives::codec::{Canonical, List, Version};
@@ -36,6 +34,8 @@ use pyralog_prover::notes::{
     IncomingViewingKey, Keys, Payment, ScanError, ShieldedAddress, SpendError, UnprovedTransfer,
     ViewingKeyError, Wallet, WalletSeed, decrypt_note,
 };
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{Row, format_rows, format_table};
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -215,7 +215,7 @@ fn fetch_pool(
         let view = node.request(|client| client.state(key, None))?;
         return Ok((decode(view.value.as_deref())?, view.height));
     };
-    let genesis = pyralog_console::genesis::read(path, context.console)?;
+    let genesis = pyralog_terminal::genesis::read(path, context.console)?;
     let (found, expected) = (
         node.request(PyralogClient::node_status)?.genesis,
         genesis.hash(),

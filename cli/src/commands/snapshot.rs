@@ -12,10 +12,10 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
 use pyralog_api::{PyralogClient, SNAPSHOT_CHUNK_BYTES, SnapshotView};
-use pyralog_console::{Console, ProgressBar, format_table};
 use pyralog_genesis::ConsensusKind;
 use pyralog_primitives::Height;
 use pyralog_store::replica::snapshot::{RestoreError, TrustedBlock, restore};
+use pyralog_terminal::{Console, ProgressBar, format_table};
 use serde_json::json;
 
 use super::light_client::{LightClientError, Verifier, warn_unconfirmed};

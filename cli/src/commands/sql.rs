@@ -3,8 +3,8 @@
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
-use pyralog_console::input::STDIN;
-use pyralog_console::{Console, Exit, Format};
+use pyralog_terminal::input::STDIN;
+use pyralog_terminal::{Console, Exit, Format};
 use tokio::runtime;
 use zeroize::Zeroizing;
 

@@ -1,12 +1,12 @@
 //! `pyralog stake …`: delegates tokens.
 
 use pyralog_chain::membership::{DelegatorState, UnbondingTarget, ValidatorStatus};
-use pyralog_console::{Row, format_rows};
 use pyralog_genesis::format_time;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::staking::StakingAction;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Amount};
+use pyralog_terminal::{Row, format_rows};
 use serde_json::json;
 
 use super::membership_state::MembershipState;

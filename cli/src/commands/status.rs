@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::node::{NodeClient, REQUEST_TIMEOUT};
-use pyralog_console::format_table;
+use pyralog_terminal::format_table;
 
 /// Interval between requests to a node that does not respond yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

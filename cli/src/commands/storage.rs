@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use pyralog_api::PyralogClient;
 use pyralog_chain::storage::Challenge;
-use pyralog_console::{ConsoleError, format_table};
 use pyralog_genesis::format_time;
 use pyralog_primitives::action::{Action, Name, Value, Writers};
 use pyralog_primitives::codec::List;
@@ -15,6 +14,7 @@ use pyralog_primitives::merkle::{Extension, MountainRange, Peaks};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::storage::{Opening, StorageAction};
 use pyralog_primitives::{Address, Hash, LeafCount};
+use pyralog_terminal::{ConsoleError, format_table};
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 

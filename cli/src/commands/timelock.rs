@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{Console, ConsoleError, format_table, input};
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{Console, ConsoleError, format_table, input};
 use pyralog_work::timelock::{
     DecodeError, LOCK_BYTES_MAX, OpenError, Opening, PAYLOAD_BYTES_MAX, Progress,
     SQUARING_COUNT_MAX, SealError, Sealer, Squarings, TimeLock,

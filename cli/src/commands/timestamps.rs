@@ -24,7 +24,7 @@ use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::http;
 use crate::proof_file_error::ProofFileError;
-use pyralog_console::{Console, input};
+use pyralog_terminal::{Console, input};
 
 /// Media type of a request (RFC 3161, 3.4).
 const REQUEST_TYPE: &str = "application/timestamp-query";

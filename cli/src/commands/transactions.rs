@@ -26,8 +26,8 @@ use crate::sending::{
     Draft, Network, SendError, Signer, TransactionRequest, WaitOptions, check_outcome, submit, wait,
 };
 use crate::sql::ServerUrl;
-use pyralog_console::ConsoleError;
-use pyralog_console::{Row, format_rows};
+use pyralog_terminal::ConsoleError;
+use pyralog_terminal::{Row, format_rows};
 
 /// Maximum number of times that a transaction is signed if other programs use its nonce.
 /// Of the programs that race, one succeeds in each attempt; if more run at once, pass

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use pyralog_console::{Console, ConsoleError, Exit, files, format_table, input};
 use pyralog_genesis::format_time;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::decode_hex;
@@ -10,6 +9,7 @@ use pyralog_primitives::tree_head::SignedTreeHead;
 use pyralog_primitives::{Address, Hash, LeafCount, TimestampMs};
 use pyralog_pyramid::PartitionSnapshot;
 use pyralog_records::Anchor;
+use pyralog_terminal::{Console, ConsoleError, Exit, files, format_table, input};
 use serde::Serialize;
 
 use crate::args::CompareTreeHeads;

@@ -3,12 +3,12 @@
 use pyralog_api::PyralogClient;
 use pyralog_chain::ValidatorSets;
 use pyralog_chain::membership::ValidatorStatus;
-use pyralog_console::{Row, format_rows, genesis};
 use pyralog_genesis::{MembershipParameters, format_time};
 use pyralog_primitives::action::Action;
 use pyralog_primitives::staking::{Registration, StakingAction};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, VotingPower};
+use pyralog_terminal::{Row, format_rows, genesis};
 use serde_json::json;
 
 use super::membership_state::MembershipState;

@@ -25,8 +25,8 @@ use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::http;
 use crate::proof_file_error::ProofFileError;
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{Console, ConsoleError, input};
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{Console, ConsoleError, input};
 
 /// Media type of a request. Witnesses ignore it.
 const REQUEST_TYPE: &str = "text/plain; charset=utf-8";

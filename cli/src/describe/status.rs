@@ -7,7 +7,7 @@ use pyralog_primitives::receipt::{Outcome, Receipt};
 use super::bytes::sanitize;
 use super::event::EventText;
 use super::reason::failure_sentence;
-use pyralog_console::Row;
+use pyralog_terminal::Row;
 
 /// Returns the status of a transaction as rows.
 pub(crate) fn status_rows(status: &TransactionStatus) -> Vec<Row> {

@@ -9,7 +9,7 @@ use crate::describe::{failure_sentence, hint, sanitize};
 use crate::error::CliError;
 use crate::node::NodeError;
 use crate::timeout::Timeout;
-use pyralog_console::Exit;
+use pyralog_terminal::Exit;
 
 /// Error of sending a transaction. It shows whether the transaction may be on the chain.
 #[derive(Debug, thiserror::Error)]

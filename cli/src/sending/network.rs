@@ -9,7 +9,7 @@ use crate::account_ref::AccountRef;
 use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::node::NodeClient;
-use pyralog_console::ConsoleError;
+use pyralog_terminal::ConsoleError;
 
 /// Network, as reported by a node.
 pub(crate) struct Network {

@@ -9,7 +9,7 @@ use crate::account_ref::{AccountRef, DevelopmentKey};
 use crate::error::CliError;
 use crate::keyring::{Keyring, StoredKey};
 use crate::password::{self, Purpose};
-use pyralog_console::Console;
+use pyralog_terminal::Console;
 
 /// Key that can sign. A stored key is still encrypted.
 pub(crate) enum Signer {

@@ -9,7 +9,7 @@ use super::SendError;
 use crate::describe::{failure_sentence, pending_reason, sanitize, unknown_reason};
 use crate::node::{NodeClient, NodeError, REQUEST_TIMEOUT};
 use crate::timeout::Timeout;
-use pyralog_console::Console;
+use pyralog_terminal::Console;
 
 /// Maximum duration of one waiting request. Nodes wait no longer, and proxies close
 /// connections that are idle for long.

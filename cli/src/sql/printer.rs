@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _};
 
-use pyralog_console::Console;
 use pyralog_pgwire::{Oid, write_json_value};
+use pyralog_terminal::Console;
 
 use super::client::{Column, Results, Row, ServerMessage};
 use super::report::notice_text;

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
-use pyralog_console::input::{display_name, is_stdin};
-use pyralog_console::{Console, ConsoleError, Exit};
+use pyralog_terminal::input::{display_name, is_stdin};
+use pyralog_terminal::{Console, ConsoleError, Exit};
 
 use super::Printer;
 use super::backslash;

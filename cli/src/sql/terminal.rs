@@ -4,7 +4,7 @@ use std::env;
 use std::io::{self, BufRead as _};
 use std::path::PathBuf;
 
-use pyralog_console::{Console, ConsoleError};
+use pyralog_terminal::{Console, ConsoleError};
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
 use rustyline::{CompletionType, Config, Editor};

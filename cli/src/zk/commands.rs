@@ -8,13 +8,13 @@ mod statements;
 mod verify;
 
 use crate::zk::error::ZkError;
-use pyralog_console::ConsoleError;
+use pyralog_terminal::ConsoleError;
 use std::path::Path;
 
 use crate::zk::args::ZkCommand;
-use pyralog_console::Console;
-use pyralog_console::files::{self, Access, StagedFile};
-use pyralog_console::input;
+use pyralog_terminal::Console;
+use pyralog_terminal::files::{self, Access, StagedFile};
+use pyralog_terminal::input;
 
 pub(crate) fn run(verb: &ZkCommand, console: &Console) -> Result<(), ZkError> {
     match verb {

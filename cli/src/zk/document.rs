@@ -19,8 +19,8 @@ use serde_json::error::Category;
 use zeroize::Zeroizing;
 
 use crate::zk::catalog::KnownStatement;
-use pyralog_console::Console;
-use pyralog_console::input;
+use pyralog_terminal::Console;
+use pyralog_terminal::input;
 
 /// Maximum size of a claim, which has a few hundred bytes. Below a thousand, the claim of
 /// a transfer does not fit. A larger file is not a claim.

@@ -11,7 +11,7 @@ use crate::zk::document::DocumentError;
 use crate::zk::task::ProvingError;
 use crate::zk::verify_error::VerifyError;
 use crate::zk::worker::Interruption;
-use pyralog_console::{CommandError, ConsoleError, Exit};
+use pyralog_terminal::{CommandError, ConsoleError, Exit};
 
 /// Error of a command.
 #[derive(Debug, thiserror::Error)]

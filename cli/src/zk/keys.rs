@@ -11,8 +11,8 @@ use crate::zk::catalog::KnownStatement;
 use crate::zk::document::{self, DocumentFile, DocumentKind};
 use crate::zk::error::ZkError;
 use crate::zk::task::{Blinding, SnarkTask};
-use pyralog_console::Console;
-use pyralog_console::files;
+use pyralog_terminal::Console;
+use pyralog_terminal::files;
 
 /// Warning in each development verifying key.
 const UNSAFE_WARNING: &str = "UNSAFE: generated from a public seed, so anyone can forge proofs for it. \

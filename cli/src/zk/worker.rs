@@ -22,7 +22,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::zk::error::ZkError;
 use crate::zk::task::Stage;
-use pyralog_console::Console;
+use pyralog_terminal::Console;
 
 /// Interval between updates of the elapsed time. A shorter one is not visible.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);

@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use pyralog_config::{CONFIG_BYTES_MAX, DatabaseAuth, Layers, Settings};
-use pyralog_console::{ConsoleError, files};
 use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis};
 use pyralog_primitives::Hash;
 use pyralog_safety::disk::MemoryDisk;
 use pyralog_safety::guard::{FILE_BYTES_MAX, Guard};
+use pyralog_terminal::{ConsoleError, files};
 
 use super::network::parse_peer;
 use super::{Area, Report, Section};

@@ -14,7 +14,6 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use pyralog_console::Console;
 use pyralog_kv::Options;
 use pyralog_primitives::action::Name as JournalName;
 use pyralog_primitives::codec::Canonical;
@@ -24,6 +23,7 @@ use pyralog_session::{Database, ExternalRows, ExternalSchema, ExternalTables, Us
 use pyralog_sql::catalog::{
     Column, ColumnPosition, Name, ObjectId, RowKey, SqlSchema, Table, row_key,
 };
+use pyralog_terminal::Console;
 use pyralog_types::storage::{KeyRange, StorageError};
 use pyralog_types::{
     ColumnOrder, ColumnType, Datum, cell_text, decode_cell, encode_cell, key_column_text,

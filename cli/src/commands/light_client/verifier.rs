@@ -11,8 +11,6 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use pyralog_api::{BlockView, GenesisView, PyralogClient, ReceiptView, Subject};
-use pyralog_console::files::{Access, StagedFile};
-use pyralog_console::{ConsoleError, genesis};
 use pyralog_genesis::Genesis;
 use pyralog_light::{Checkpoint, LightClient, LightError, Options, TrustedState};
 use pyralog_primitives::block::{Header, receipts_root};
@@ -23,6 +21,8 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::validator_set_proof::verify_certificate;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{DurationMs, Height, TimestampMs, TransactionId};
+use pyralog_terminal::files::{Access, StagedFile};
+use pyralog_terminal::{ConsoleError, genesis};
 
 use super::LightClientError::{self, WrongResponse};
 use super::provider::NodeProvider;

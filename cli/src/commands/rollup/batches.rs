@@ -1,13 +1,13 @@
 //! Proves and submits batches, for the sequencer and for `pyralog rollup settle`.
 
 use pyralog_api::PyralogClient;
-use pyralog_console::Console;
 use pyralog_genesis::format_time;
 use pyralog_primitives::codec::List;
 use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::{BlockCount, SecretKey};
 use pyralog_prover::DevCircuit;
 use pyralog_rollup::{Mempool, Prover, UnprovedBatch};
+use pyralog_terminal::Console;
 use pyralog_zk::rollup::{RollupCircuit, RollupSystem};
 use serde_json::json;
 

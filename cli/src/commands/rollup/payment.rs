@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use jsonrpsee::core::ClientError;
 use jsonrpsee::core::client::ClientT;
 use pyralog_api::PyralogClient;
-use pyralog_console::format_table;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::rollup::{RollupOperation, RollupTransaction};
 use pyralog_rollup::SignedTransaction;
+use pyralog_terminal::format_table;
 use pyralog_zk::rollup::{RollupSigner, Transition};
 use serde_json::json;
 

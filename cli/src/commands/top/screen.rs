@@ -1,8 +1,8 @@
 //! Layout of `pyralog top`: a summary above three tables. A small terminal shows one table at a time.
 
 use pyralog_api::CheckStatus;
-use pyralog_console::wrap;
 use pyralog_primitives::TimestampMs;
+use pyralog_terminal::wrap;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Constraint, Layout, Rect};

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use pyralog_console::{Console, files, format_table};
 use pyralog_prover::KEY_FILE_BYTES_MAX;
+use pyralog_terminal::{Console, files, format_table};
 use pyralog_zk::column_range::ColumnRangeCircuit;
 use pyralog_zk::rollup::RollupCircuit;
 use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};

@@ -1,8 +1,8 @@
 //! `pyralog zk export`: converts a proof and its claim to the form that transactions carry.
 
-use pyralog_console::{Console, input};
 use pyralog_primitives::codec::{Bytes, List};
 use pyralog_primitives::zk::{Groth16Proof, ProofWithInputs};
+use pyralog_terminal::{Console, input};
 use pyralog_zk::groth16::encode_field;
 use serde_json::json;
 

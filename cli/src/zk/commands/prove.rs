@@ -18,8 +18,8 @@ use crate::zk::keys::ProvingKeyFile;
 use crate::zk::proof_file;
 use crate::zk::task::{Blinding, SnarkTask, Stage, StarkTask, Task};
 use crate::zk::worker::{self, Reporter};
-use pyralog_console::Console;
-use pyralog_console::input;
+use pyralog_terminal::Console;
+use pyralog_terminal::input;
 
 #[derive(Serialize)]
 struct ProvedView {

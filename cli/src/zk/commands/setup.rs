@@ -11,7 +11,7 @@ use crate::zk::error::ZkError;
 use crate::zk::keys::verifying_key_document;
 use crate::zk::task::Stage;
 use crate::zk::worker;
-use pyralog_console::{Console, format_table};
+use pyralog_terminal::{Console, format_table};
 
 #[derive(Serialize)]
 struct SetUpView {

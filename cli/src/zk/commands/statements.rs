@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::zk::args::ListStatements;
 use crate::zk::catalog::KnownStatement;
-use pyralog_console::Console;
-use pyralog_console::{Row, format_rows};
+use pyralog_terminal::Console;
+use pyralog_terminal::{Row, format_rows};
 
 #[derive(Serialize)]
 struct StatementView {

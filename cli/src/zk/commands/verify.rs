@@ -16,9 +16,9 @@ use crate::zk::error::ZkError;
 use crate::zk::keys::read_verifying_key;
 use crate::zk::proof_file::{self, PROOF_FILE_BYTES_MAX};
 use crate::zk::verify_error::VerifyError;
-use pyralog_console::input;
-use pyralog_console::{Console, genesis};
-use pyralog_console::{Row, format_rows};
+use pyralog_terminal::input;
+use pyralog_terminal::{Console, genesis};
+use pyralog_terminal::{Row, format_rows};
 
 #[derive(Serialize)]
 struct ProvedView<'a> {

@@ -225,7 +225,7 @@ pub(crate) enum CliError {
     )]
     GuardInUse { path: PathBuf, process: Option<u32> },
     #[error(transparent)]
-    GuardFile(pyralog_files::OpenError),
+    GuardFile(pyralog_signer::disk::OpenError),
     #[error("{}: {problem}", path.display())]
     Guard {
         path: PathBuf,
@@ -470,11 +470,13 @@ impl From<SendError> for CliError {
     }
 }
 
-impl From<pyralog_files::OpenError> for CliError {
-    fn from(error: pyralog_files::OpenError) -> Self {
+impl From<pyralog_signer::disk::OpenError> for CliError {
+    fn from(error: pyralog_signer::disk::OpenError) -> Self {
         match error {
-            pyralog_files::OpenError::InUse { path, process } => Self::GuardInUse { path, process },
-            error @ pyralog_files::OpenError::Io { .. } => Self::GuardFile(error),
+            pyralog_signer::disk::OpenError::InUse { path, process } => {
+                Self::GuardInUse { path, process }
+            }
+            error @ pyralog_signer::disk::OpenError::Io { .. } => Self::GuardFile(error),
         }
     }
 }

@@ -6,12 +6,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use pyralog_files::FileDisk;
 use pyralog_primitives::{Address, ByteCount, GenesisHash};
 use pyralog_safety::guard::{
     ATTESTATIONS_FILE_EXTENSION, AttestationGuard, GUARD_DIRECTORY, GUARD_FILE_EXTENSION, Guard,
     guard_path,
 };
+use pyralog_signer::disk::FileDisk;
 
 use crate::error::CliError;
 use pyralog_terminal::Console;

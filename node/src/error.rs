@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use pyralog_core::chain::{ChainStartError, ConsensusDataError, Halt, RemoteSignerError};
 use pyralog_core::exit::Exit;
-use pyralog_files::OpenError as OpenFileError;
 use pyralog_kv::OpenError as StoreError;
 use pyralog_primitives::Address;
 use pyralog_signer::FileError;
+use pyralog_signer::disk::OpenError as OpenFileError;
 use pyralog_store::replica::OpenError;
 use pyralog_swarm::StartError;
 

@@ -19,8 +19,10 @@ pub(crate) enum Component {
     Sim,
     /// Signing guard and write-ahead log, which the command line uses too.
     Safety,
-    /// File implementation of the disk interface; not pure.
-    Files,
+    /// Remote signer, and the files under the signing guard, which the command line uses too.
+    Signer,
+    /// Input and output of the programs.
+    Terminal,
     P2p,
     Cluster,
     /// Column families on disk, which the chain and the cluster use.
@@ -53,18 +55,18 @@ pub(crate) enum Component {
 }
 
 use Component::{
-    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Files, Fuzz, Genesis, Io, Keys,
-    Kv, Node, P2p, Primitives, Records, Safety, Sim, Sql, Store, TestSupport, Testnet, Tidy, Tree,
-    Types, Zk,
+    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Fuzz, Genesis, Io, Keys, Kv, Node,
+    P2p, Primitives, Records, Safety, Signer, Sim, Sql, Store, Terminal, TestSupport, Testnet,
+    Tidy, Tree, Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Chain, Safety, Files, Cluster, Records, Types, Sql, Api, Anchor,
-    Config, Kv, Store, Zk, Cli,
+    Primitives, Keys, Genesis, Chain, Safety, Io, Signer, Terminal, Cluster, Records, Types, Sql,
+    Api, Anchor, Config, Kv, Store, Zk, Cli,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Files, P2p, Cluster, Tree, Records,
-    Types, Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
+    Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Io, Signer, Terminal, P2p, Cluster,
+    Tree, Records, Types, Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -75,7 +77,9 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Engine,
     Sim,
     Safety,
-    Files,
+    Io,
+    Signer,
+    Terminal,
     P2p,
     Cluster,
     Tree,
@@ -103,7 +107,6 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("zk", Zk, &[Primitives]),
     ("zk/*", Zk, &[Primitives, Zk]),
     ("consensus", Consensus, &[Primitives]),
-    ("consensus/files", Files, &[Primitives, Io, Safety]),
     ("consensus/safety", Safety, &[Primitives, Consensus]),
     (
         "consensus/forks",
@@ -158,16 +161,17 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ),
     (
         "node/signer",
-        Node,
-        &[Primitives, Keys, Genesis, Consensus, Safety, Files, Config],
+        Signer,
+        &[Primitives, Keys, Io, Genesis, Consensus, Safety, Config],
     ),
+    ("node/terminal", Terminal, &[Io, Genesis]),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),
-    ("cli/*", Cli, &[Genesis]),
     ("testnet", Testnet, TESTNET_DEPENDENCIES),
     ("testnet/crashes", TestSupport, &[]),
     ("testnet/deps", Tidy, &[]),
+    ("testnet/e2e", Testnet, TESTNET_DEPENDENCIES),
     ("testnet/kit", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
     ("testnet/world", Testnet, TESTNET_DEPENDENCIES),
@@ -265,8 +269,8 @@ mod tests {
         assert!(!pyramid.may_use(Sql) && !policy("cluster/pgwire").may_use(Sql));
         assert!(!policy("cli").may_use(Node) && policy("cli").may_use(Api));
         let safety = policy("consensus/safety");
-        assert!(safety.is_pure() && !safety.may_use(Files));
-        assert!(!policy("consensus/files").is_pure() && policy("cli").may_use(Files));
+        assert!(safety.is_pure() && !safety.may_use(Signer));
+        assert!(!policy("node/signer").is_pure() && policy("cli").may_use(Signer));
         assert!(!policy("node/api").may_use(Node) && policy("node/engines").may_use(Api));
         assert!(policy("testnet").may_use(Cli) && !policy("tidy").may_use(Primitives));
     }

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use pyralog_files::FileDisk;
 use pyralog_primitives::{Address, GenesisHash, Hash};
 use pyralog_safety::guard::{Guard, Interchange, guard_path};
+use pyralog_signer::disk::FileDisk;
 use serde_json::{Value, json};
 
 use crate::shell::{Shell, lock_process_spawn};

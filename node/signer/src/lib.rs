@@ -19,6 +19,7 @@
 
 mod channel;
 mod client;
+pub mod disk;
 mod files;
 mod message;
 mod server;

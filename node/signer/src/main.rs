@@ -82,7 +82,7 @@ impl SignerError {
             Self::File(error) if !error.is_io() => 1,
             Self::Listen(..) => 1,
             Self::NoHome => 2,
-            Self::Open(OpenError::File(pyralog_files::OpenError::InUse { .. })) => 73,
+            Self::Open(OpenError::File(pyralog_signer::disk::OpenError::InUse { .. })) => 73,
             Self::File(_) | Self::Open(_) | Self::Guard(_) => 74,
             Self::Genesis(..) => 78,
         }

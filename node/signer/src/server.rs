@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::disk::FileDisk;
 use pyralog_consensus::Statement;
-use pyralog_files::FileDisk;
 use pyralog_primitives::attestation::Link;
 use pyralog_primitives::{BlockId, GenesisHash, PublicKey, SecretKey, SignBytes};
 use pyralog_safety::guard::{
@@ -35,7 +35,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(1);
 pub enum OpenError {
     /// A file is in use, or cannot be opened.
     #[error(transparent)]
-    File(#[from] pyralog_files::OpenError),
+    File(#[from] crate::disk::OpenError),
     /// A guard cannot be read.
     #[error(transparent)]
     Guard(#[from] pyralog_safety::guard::OpenError),

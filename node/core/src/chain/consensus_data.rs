@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
-use pyralog_files::FileDisk;
 use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 use pyralog_safety::disk::{Disk, DiskError};
 use pyralog_safety::guard::{
     ATTESTATIONS_FILE_EXTENSION, AttestationGuard, Guard, RETIRED_FILE_EXTENSION, guard_path,
 };
+use pyralog_signer::disk::FileDisk;
 
 /// Files of the write-ahead logs, one for even and one for odd heights.
 const LOG_FILES: [&str; 2] = ["even.log", "odd.log"];
@@ -69,7 +69,7 @@ pub struct ConsensusData {
 pub enum ConsensusDataError {
     /// A file is in use, or cannot be opened.
     #[error(transparent)]
-    File(#[from] pyralog_files::OpenError),
+    File(#[from] pyralog_signer::disk::OpenError),
     /// The system returned no random numbers.
     #[error("the system returns no random numbers for the write-ahead log: {0}")]
     Randomness(getrandom::Error),

@@ -8,7 +8,6 @@ use pyralog_chain::mempool::{Limits, Source};
 use pyralog_chain::transaction_compute;
 use pyralog_driver::AnyEngine;
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt, Settings};
-use pyralog_files::FileDisk;
 use pyralog_genesis::{
     Account, Consensus, ConsensusKind, Genesis, GenesisParts, GenesisValidator, Parameters,
     RoundTiming,
@@ -22,6 +21,7 @@ use pyralog_primitives::{
     Amount, ByteCount, DurationMs, Height, Nonce, SecretKey, SignBytes, TimestampMs,
 };
 use pyralog_safety::guard::{Guard, guard_path};
+use pyralog_signer::disk::FileDisk;
 use pyralog_store::Store;
 use pyralog_store::replica::Replica;
 use pyralog_telemetry::metrics::Metrics;

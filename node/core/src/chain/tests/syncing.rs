@@ -16,13 +16,13 @@ use pyralog_chain::mempool::Limits;
 use pyralog_consensus::QuorumCertificate;
 use pyralog_driver::AnyEngine;
 use pyralog_driver::{BlockTemplate, ConsensusLogs, Executor, LocalSigner, Salt, Settings};
-use pyralog_files::FileDisk;
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_kv::Options;
 use pyralog_p2p::{Channel, Network, PeerId};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::vote::{Vote, VoteKind};
 use pyralog_primitives::{BlockId, ByteCount, Height, Round, SignBytes, TimestampMs};
+use pyralog_signer::disk::FileDisk;
 use pyralog_store::Store;
 use pyralog_store::replica::{DurableState, Replica};
 use pyralog_swarm::{

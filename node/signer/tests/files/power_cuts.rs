@@ -1,9 +1,9 @@
 //! Power losses at any point of a recorded sequence of writes.
 
 use pyralog_crashes::{Mark, Recording, Scratch, Seed};
-use pyralog_files::FileDisk;
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::Disk;
+use pyralog_signer::disk::FileDisk;
 
 const MAX: ByteCount = ByteCount::new(1 << 20);
 const IMAGES: usize = 600;

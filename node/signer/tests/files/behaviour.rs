@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use pyralog_files::{FileDisk, OpenError};
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::{Disk, DiskError, DiskOperation, MemoryDisk};
+use pyralog_signer::disk::{FileDisk, OpenError};
 
 const MAX: ByteCount = ByteCount::new(100);
 

@@ -10,7 +10,7 @@ use pyralog_io::lock::{LockError, LockFile};
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 
-use crate::error::OpenError;
+use crate::disk::error::OpenError;
 
 /// Permissions of new files and directories: only the owner has access.
 const FILE_MODE: u32 = 0o600;

@@ -121,7 +121,7 @@ mirror: ## test copies of PostgreSQL tables, with crashes (needs PostgreSQL 15)
 
 .PHONY: cluster
 cluster: ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
-	PYRALOG_TEST_SCALE=2 scripts/crate.sh test cli cli --fail-fast --stress-count $(CLUSTER_RUNS) --no-capture under_faults
+	PYRALOG_TEST_SCALE=2 scripts/crate.sh test e2e cli --fail-fast --stress-count $(CLUSTER_RUNS) --no-capture under_faults
 
 .PHONY: chaos
 chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (needs pgbench; four hours)
@@ -132,7 +132,7 @@ chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (nee
 gossip: ## simulate gossip replication, then write to three sites under faults for an hour
 	export PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120}
 	scripts/crate.sh test multisite lib --no-capture
-	scripts/crate.sh test cli cli --no-capture gossip_faults
+	scripts/crate.sh test e2e cli --no-capture gossip_faults
 
 .PHONY: abci
 abci: ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)

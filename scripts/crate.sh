@@ -28,7 +28,7 @@ case $binary in
   *) selection+=(--test "$binary") ;;
 esac
 # The integration tests of these crates start the programs of other crates, which cargo does not know.
-if [[ $package =~ ^pyralog(-mirror|-testnet)?$ && $binary != lib ]]; then
+if [[ $package =~ ^pyralog-(e2e|mirror|testnet)$ && $binary != lib ]]; then
   scripts/cargo build --locked --workspace --bins
 fi
 readonly no_tests_status=4

@@ -55,7 +55,7 @@ impl Shell {
 
     /// Returns a command that runs the program in this directory.
     pub(crate) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog"));
+        let mut command = Command::new(pyralog_testnet::program_path("pyralog"));
         command
             .arg("zk")
             .args(line.split_whitespace())

@@ -24,7 +24,7 @@ async fn console_serves_its_files_and_the_api_to_its_own_pages_only() {
         .find_map(|line| line.strip_prefix("  console  http://"))
         .unwrap();
 
-    let directory = std::fs::read_dir("../node/console").unwrap();
+    let directory = std::fs::read_dir("../../node/console").unwrap();
     let names = directory.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     for name in names.chain(["verifier.js", "trust-anchor.json"].map(String::from)) {
         let path = format!("/{}", name.replace("index.html", ""));

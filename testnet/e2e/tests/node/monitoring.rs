@@ -6,10 +6,10 @@ use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, program_path};
 
 use crate::wire::get;
 
-const ALERTS: &str = include_str!("../../../packaging/monitoring/alerts.yml");
-const ALERT_TESTS: &str = include_str!("../../../packaging/monitoring/alerts.test.yml");
-const DASHBOARD: &str = include_str!("../../../packaging/monitoring/dashboard.json");
-const GUIDE: &str = include_str!("../../../docs/src/run/monitoring.md");
+const ALERTS: &str = include_str!("../../../../packaging/monitoring/alerts.yml");
+const ALERT_TESTS: &str = include_str!("../../../../packaging/monitoring/alerts.test.yml");
+const DASHBOARD: &str = include_str!("../../../../packaging/monitoring/dashboard.json");
+const GUIDE: &str = include_str!("../../../../docs/src/run/monitoring.md");
 
 /// Returns the value of a metric without labels.
 pub(crate) async fn metric(node: &NodeProcess, name: &str) -> u64 {

@@ -34,7 +34,7 @@ fn check_programs(directory: &Path) {
 
 #[test]
 fn packages_contain_programs_that_run() {
-    let root = fs::canonicalize("..").unwrap();
+    let root = fs::canonicalize("../..").unwrap();
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let mut package = Command::new(root.join("scripts/package.sh"));

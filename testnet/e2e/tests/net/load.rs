@@ -21,7 +21,7 @@ const FEW: [&str; 8] = [
 
 /// Runs a load test on these nodes, or on all if none is given. Returns its output.
 async fn load_once(base: &Path, nodes: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-testnet"));
+    let mut command = Command::new(pyralog_testnet::program_path("pyralog-testnet"));
     command
         .args(["load", "--net", "loaded", "--base"])
         .arg(base);

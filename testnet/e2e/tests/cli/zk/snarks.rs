@@ -20,7 +20,7 @@ use super::starks::number;
 const AMOUNT: &str = "4207133";
 
 /// Document of a development network.
-const GENESIS: &str = include_str!("../../../../genesis/testdata/solo.toml");
+const GENESIS: &str = include_str!("../../../../../genesis/testdata/solo.toml");
 
 const PROVE: &str = "prove bid.proof --claim bid.json --witness secret.json --key bid.key \
                      --save-claim all.json";

@@ -22,7 +22,7 @@ use crate::roles::{NODE, OBELISKS, PYRAMIDS, Roles};
 use crate::shell::lock_process_spawn;
 
 #[allow(dead_code, reason = "the tests of sessions use all of it")]
-#[path = "../../../cluster/session/tests/sessions/isolation/checker.rs"]
+#[path = "../../../../cluster/session/tests/sessions/isolation/checker.rs"]
 mod checker;
 
 const LIST_COUNT: u32 = 4;

@@ -533,7 +533,7 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
     node.cli("sql -c CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     node.cli("prove t 1 -o row.proof");
     node.cli("light verify row.proof --genesis net.toml");
-    let script = "../docs/src/verify/verify_row.py";
+    let script = "../../docs/src/verify/verify_row.py";
     let files = ["row.proof", "net.toml"].map(|name| node.sandbox.path(name));
     let verified = Command::new("python3")
         .arg(script)

@@ -7,7 +7,7 @@ use std::process::Command;
 use pyralog_testnet::program_path;
 
 fn run_sdk_suite(suite: &str) {
-    let status = Command::new("../scripts/sdk.sh")
+    let status = Command::new("../../scripts/sdk.sh")
         .arg(program_path("pyralog").parent().unwrap())
         .arg(suite)
         .status();
@@ -27,7 +27,7 @@ fn client_libraries_work_with_real_nodes() {
 #[test]
 fn alert_rules_pass_their_tests() {
     assert!(
-        Command::new("../scripts/alerts.sh")
+        Command::new("../../scripts/alerts.sh")
             .status()
             .unwrap()
             .success()

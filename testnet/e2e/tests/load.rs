@@ -7,7 +7,7 @@ use pyralog_testnet::{NodeCommand, Sandbox, with_test_timeout};
 
 /// Runs a load test and returns its output.
 async fn load(node: &str, args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-testnet"));
+    let mut command = Command::new(pyralog_testnet::program_path("pyralog-testnet"));
     command.args(["load", "--node", node]).args(args);
     let ended = tokio::task::spawn_blocking(move || command.output()).await;
     let ended = ended.expect("a program that is run does not panic");

@@ -100,7 +100,8 @@ fn error_names_its_line_and_ends_the_script() {
 #[test]
 fn reader_may_close_the_pipe_early() {
     let shell = shell();
-    let program = env!("CARGO_BIN_EXE_pyralog");
+    let program = pyralog_testnet::program_path("pyralog");
+    let program = program.display();
     let script =
         format!("{program} sql db -c 'select generate_series(1, 200000) as n' | head -n 3");
     let mut command = Command::new("/bin/sh");

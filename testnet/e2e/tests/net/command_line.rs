@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::nets::{KillOnDrop, base};
 
 fn command(base: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-testnet"));
+    let mut command = Command::new(program_path("pyralog-testnet"));
     command.args(args).arg("--base").arg(base);
     command
 }

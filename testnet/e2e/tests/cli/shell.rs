@@ -86,8 +86,7 @@ impl Shell {
 
     /// Like [`Self::command`], for any program of the workspace.
     pub(crate) fn program(&self, name: &str, args: &[&str]) -> Command {
-        let mut command =
-            Command::new(PathBuf::from(env!("CARGO_BIN_EXE_pyralog")).with_file_name(name));
+        let mut command = Command::new(pyralog_testnet::program_path(name));
         command
             .args(args)
             .current_dir(self.directory.path())

@@ -11,7 +11,7 @@ use tokio_postgres::{AsyncMessage, Client, NoTls, SimpleQueryMessage};
 
 use crate::cluster::{Cluster, TIMEOUT, client_config};
 
-#[path = "../../../cluster/query/tests/engines/tpch_data.rs"]
+#[path = "../../../../cluster/query/tests/engines/tpch_data.rs"]
 mod tpch_data;
 
 /// Session that distributes its queries whenever it can.

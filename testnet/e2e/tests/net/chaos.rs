@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::nets::base;
 
 fn chaos(base: &Path, args: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pyralog-testnet"));
+    let mut command = Command::new(program_path("pyralog-testnet"));
     command.current_dir(base).arg("chaos").args(args.split(' '));
     command
         .arg("--base=nets")

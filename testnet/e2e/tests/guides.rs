@@ -213,7 +213,7 @@ fn matches(pattern: &str, text: &str) -> bool {
 }
 
 fn repository() -> PathBuf {
-    fs::canonicalize("..").unwrap()
+    fs::canonicalize("../..").unwrap()
 }
 
 /// Returns the README and all pages of the book.

@@ -7,7 +7,7 @@
 //! After a change to the API, write the page again:
 //!
 //! ```text
-//! UPDATE_REFERENCE=1 make t P=testnet T=rpc_reference
+//! UPDATE_REFERENCE=1 make t P=e2e T=rpc_reference
 //! ```
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
@@ -25,18 +25,18 @@ use pyralog_primitives::{Address, Amount, DurationMs, Height, Nonce, PublicKey};
 use pyralog_testnet::{Account, NodeCommand, NodeProcess, Sandbox, eventually, with_test_timeout};
 use serde_json::{Map, Value, json};
 
-const PAGE: &str = "../docs/src/build/rpc.md";
+const PAGE: &str = "../../docs/src/build/rpc.md";
 /// Start of the line that separates the hand-written text from the generated text.
 const MARKER: &str = "<!-- Generated from here on.";
 
 /// Sources of the response types.
 const SOURCES: [&str; 6] = [
-    include_str!("../../node/api/src/node_views.rs"),
-    include_str!("../../node/api/src/peer_views.rs"),
-    include_str!("../../node/api/src/query_views.rs"),
-    include_str!("../../node/api/src/state_views.rs"),
-    include_str!("../../node/api/src/transaction_views.rs"),
-    include_str!("../../primitives/src/receipt.rs"),
+    include_str!("../../../node/api/src/node_views.rs"),
+    include_str!("../../../node/api/src/peer_views.rs"),
+    include_str!("../../../node/api/src/query_views.rs"),
+    include_str!("../../../node/api/src/state_views.rs"),
+    include_str!("../../../node/api/src/transaction_views.rs"),
+    include_str!("../../../primitives/src/receipt.rs"),
 ];
 
 /// Headings, and the method that each precedes.

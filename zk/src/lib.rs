@@ -61,4 +61,4 @@ pub mod statement;
 pub mod transfer;
 
 #[cfg(test)]
-mod golden_tests;
+mod tests;

@@ -30,10 +30,6 @@ pub use relation::{Quorum, QuorumError, attestation_message, check_relation};
 pub use set::{AttestationSet, Member, SLOT_COUNT_MAX, SetError, SlotCount};
 
 #[cfg(test)]
-mod each_constraint_tests;
-#[cfg(test)]
-mod forged_tests;
-#[cfg(test)]
 mod samples;
 #[cfg(test)]
 mod tests;

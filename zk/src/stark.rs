@@ -62,4 +62,4 @@ pub use options::{AirId, OptionsId, PROVEN_BITS_MIN, air_compute};
 pub use verifier::{AIR_PROOF_BYTES_MAX, StarkError};
 
 #[cfg(test)]
-mod progress_tests;
+mod tests;

@@ -44,6 +44,4 @@ pub use relation::{Transfer, TransferError, TransferSecret, check_relation};
 pub use transaction::{are_proofs_valid, external_data_hash};
 
 #[cfg(test)]
-mod forged_tests;
-#[cfg(test)]
 mod tests;

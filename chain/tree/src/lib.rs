@@ -39,10 +39,11 @@ mod lanes;
 mod page;
 mod page_pool;
 mod path;
-#[cfg(test)]
-mod shape_tests;
 mod subtree_batch;
 mod tree;
 
 pub use path::{MerklePath, PathEnd};
 pub use tree::{Changes, StateTree};
+
+#[cfg(test)]
+mod tests;

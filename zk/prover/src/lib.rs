@@ -55,6 +55,4 @@ pub use zkey::{ImportError, import_zkey};
 pub use zkey_reader::ZkeyError;
 
 #[cfg(test)]
-mod import_tests;
-#[cfg(test)]
 mod tests;

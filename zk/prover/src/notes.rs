@@ -57,8 +57,6 @@ pub use keys::{
 pub use wallet::{Payment, ScanError, SpendError, UnprovedTransfer, Wallet};
 
 #[cfg(test)]
-mod golden_tests;
-#[cfg(test)]
 mod samples;
 #[cfg(test)]
-mod wallet_tests;
+mod tests;

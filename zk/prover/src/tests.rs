@@ -1,3 +1,5 @@
+mod import;
+
 use std::sync::LazyLock;
 
 use ark_bn254::Fr;

@@ -1,3 +1,6 @@
+mod each_constraint;
+mod forged;
+
 use ark_bn254::Fr;
 use ark_relations::gr1cs::ConstraintSystem;
 use pyralog_kit::scaled;

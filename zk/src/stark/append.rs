@@ -206,8 +206,6 @@ pub fn verify(claim: &Append, proof: &[u8]) -> Result<(), StarkError> {
 }
 
 #[cfg(test)]
-mod constraints_tests;
-#[cfg(test)]
 mod samples;
 #[cfg(test)]
-mod verifier_tests;
+mod tests;

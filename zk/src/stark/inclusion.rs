@@ -145,8 +145,6 @@ pub fn verify(claim: &Inclusion, proof: &[u8]) -> Result<(), StarkError> {
 }
 
 #[cfg(test)]
-mod constraints_tests;
-#[cfg(test)]
 mod samples;
 #[cfg(test)]
-mod verifier_tests;
+mod tests;

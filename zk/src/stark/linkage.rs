@@ -214,8 +214,6 @@ pub fn verify(claim: &Linkage, proof: &[u8]) -> Result<(), StarkError> {
 }
 
 #[cfg(test)]
-mod constraints_tests;
-#[cfg(test)]
 mod samples;
 #[cfg(test)]
-mod verifier_tests;
+mod tests;

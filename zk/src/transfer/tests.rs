@@ -1,3 +1,5 @@
+mod forged;
+
 use ark_bn254::Fr;
 use ark_ff::{AdditiveGroup, Field, PrimeField};
 use ark_relations::gr1cs::ConstraintSystem;
@@ -12,12 +14,12 @@ use crate::gadget::test_circuit::TestCircuit;
 
 /// Tree depth of random instances: it covers both sides and is fast enough for many
 /// instances.
-pub(super) const DEPTH: usize = 2;
+const DEPTH: usize = 2;
 
-pub(super) struct Samples(ChaCha8Rng, NoteHasher);
+struct Samples(ChaCha8Rng, NoteHasher);
 
 impl Samples {
-    pub(super) fn new(seed: u64) -> Self {
+    fn new(seed: u64) -> Self {
         Self(ChaCha8Rng::seed_from_u64(seed), NoteHasher::default())
     }
 
@@ -47,11 +49,7 @@ impl Samples {
         self.transfer_of(amounts, depth)
     }
 
-    pub(super) fn transfer_of(
-        &mut self,
-        amounts: [Units; 2],
-        depth: usize,
-    ) -> (Transfer, TransferSecret) {
+    fn transfer_of(&mut self, amounts: [Units; 2], depth: usize) -> (Transfer, TransferSecret) {
         let spending = self.field_element();
         let mut spent = amounts.map(|amount| self.spent(amount, depth));
         let total = amounts

@@ -216,5 +216,4 @@ fn constant_time_eq(one: ServerNonce, other: ServerNonce) -> bool {
 }
 
 #[cfg(test)]
-#[path = "challenge_tests.rs"]
 mod tests;

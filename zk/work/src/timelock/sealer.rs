@@ -121,5 +121,4 @@ fn prime(rng: &mut impl CryptoRng) -> U1024 {
 }
 
 #[cfg(test)]
-#[path = "sealer_tests.rs"]
 mod tests;

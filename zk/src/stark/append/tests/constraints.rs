@@ -1,16 +1,18 @@
+//! Tests of the constraints, with valid and with tampered traces.
+
 use std::collections::BTreeSet;
 
 use pyralog_kit::scaled;
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 
-use super::air::{
+use crate::stark::append::air::{
     CAPACITY_CONSTRAINTS, COUNTER_CONSTRAINTS, NEXT_ROW_BASE, NEXT_ROW_DIGITS, RANGE_CHECKED,
     RECORD_CONSTRAINTS, SAME_ROW_BASE, SAME_ROW_DIGITS, SEQUENCE, SUMS,
 };
-use super::samples::{Samples, tamper_digest};
-use super::trace::{columns, write_number};
-use super::*;
+use crate::stark::append::samples::{Samples, tamper_digest};
+use crate::stark::append::trace::{columns, write_number};
+use crate::stark::append::*;
 use crate::stark::rescue::Columns;
 use crate::stark::violations::Constraint::{Boundary, Transition};
 use crate::stark::violations::{self, Constraint, corrupt_round};

@@ -1,11 +1,13 @@
+//! Tests of the wallet.
+
 use std::collections::BTreeSet;
 
 use pyralog_primitives::Amount;
 use pyralog_primitives::zk::{ShieldedAction, ShieldedKind};
 use pyralog_zk::transfer::{Note, Units};
 
-use super::samples::{Wallets, to_action};
-use super::*;
+use crate::notes::samples::{Wallets, to_action};
+use crate::notes::*;
 
 #[test]
 fn each_wallet_finds_only_its_own_notes() {

@@ -6,9 +6,6 @@ use ark_ed_on_bn254::Fr as Scalar;
 use ark_ff::{BigInteger, Field, PrimeField};
 use pyralog_primitives::VotingPower;
 
-use super::circuit::{QuorumCircuit, Rule, SlotWires, Wires};
-use super::samples::{Sample, Samples};
-use super::*;
 use crate::baby_jubjub::Point;
 use crate::eddsa::{AttestationKey, challenge_hash};
 use crate::field::encode_field_element;
@@ -16,6 +13,9 @@ use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 use crate::gadget::{low_bits, to_bits};
 use crate::poseidon::Poseidon;
+use crate::quorum::circuit::{QuorumCircuit, Rule, SlotWires, Wires};
+use crate::quorum::samples::{Sample, Samples};
+use crate::quorum::*;
 
 /// Returns a quorum in which the first slot signed and the second did not, which is
 /// sufficient.

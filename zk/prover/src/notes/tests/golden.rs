@@ -6,8 +6,8 @@ use std::fmt::Write;
 use pyralog_primitives::SecretKey;
 use pyralog_zk::groth16::encode_field;
 
-use super::samples::{Wallets, to_action};
-use super::*;
+use crate::notes::samples::{Wallets, to_action};
+use crate::notes::*;
 
 const PATH: &str = "testdata/golden.txt";
 

@@ -1,9 +1,11 @@
+//! Tests of the verifier, with valid and with tampered proofs.
+
 use std::sync::LazyLock;
 
 use winterfell::{ByteWriter, Proof};
 
-use super::samples::{Samples, tamper_digest};
-use super::*;
+use crate::stark::inclusion::samples::{Samples, tamper_digest};
+use crate::stark::inclusion::*;
 use crate::stark::layout::{MalformedProof, ProofSection};
 use crate::stark::reader::Reader;
 use crate::stark::verifier::CommitmentHasher;

@@ -10,14 +10,14 @@ use pyralog_zk::groth16::{Proof, PublicInput, VerifyingKey};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
-use super::*;
+use crate::*;
 
-const R1CS: &[u8] = include_bytes!("../testdata/cube.r1cs");
+const R1CS: &[u8] = include_bytes!("../../testdata/cube.r1cs");
 /// Result of a ceremony with two contributions and a beacon.
-const ZKEY: &[u8] = include_bytes!("../testdata/cube.zkey");
+const ZKEY: &[u8] = include_bytes!("../../testdata/cube.zkey");
 /// Result of a ceremony without contributions.
-const UNCONTRIBUTED_ZKEY: &[u8] = include_bytes!("../testdata/cube-empty.zkey");
-const SNARKJS: &str = include_str!("../testdata/cube-proof.json");
+const UNCONTRIBUTED_ZKEY: &[u8] = include_bytes!("../../testdata/cube-empty.zkey");
+const SNARKJS: &str = include_str!("../../testdata/cube-proof.json");
 
 /// Circuit `x³ + factor·x + constant = y` with a public `y`.
 #[derive(Clone)]

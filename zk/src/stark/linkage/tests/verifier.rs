@@ -1,10 +1,12 @@
+//! Tests of the verifier, with valid and with tampered proofs.
+
 use std::sync::LazyLock;
 
 use winterfell::Proof;
 
-use super::samples::{Samples, tamper_digest};
-use super::*;
 use crate::stark::layout::{MalformedProof, ProofSection};
+use crate::stark::linkage::samples::{Samples, tamper_digest};
+use crate::stark::linkage::{self, *};
 use crate::stark::verifier::CommitmentHasher;
 use crate::stark::{AIR_PROOF_BYTES_MAX, PROVEN_BITS_MIN};
 
@@ -129,7 +131,7 @@ fn numbers_that_could_wrap_around_are_rejected() {
     assert_eq!(point(0, 1 << 63), Err(ChainPointError));
     let headers = Samples::new(4).headers(&point(0, 0).unwrap(), 2);
     let end = link_at(most);
-    assert_eq!(super::link(&end, &headers), Err(ChainPointError.into()));
+    assert_eq!(linkage::link(&end, &headers), Err(ChainPointError.into()));
 }
 
 fn link_at(height: u64) -> ChainPoint {

@@ -1,10 +1,12 @@
+//! Tests of the constraints, with valid and with tampered traces.
+
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 
-use super::air::SIDE;
-use super::samples::{Samples, tamper_digest};
-use super::trace::{columns, first_state, side};
-use super::*;
+use crate::stark::inclusion::air::SIDE;
+use crate::stark::inclusion::samples::{Samples, tamper_digest};
+use crate::stark::inclusion::trace::{columns, first_state, side};
+use crate::stark::inclusion::*;
 use crate::stark::rescue::{Columns, LEFT, RIGHT, STATE_WIDTH, State};
 use crate::stark::violations::Constraint::{Boundary, Transition};
 use crate::stark::violations::{self, Constraint, corrupt_round};

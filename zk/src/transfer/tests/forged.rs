@@ -1,10 +1,10 @@
 //! Soundness test of the hashes: a wrong hash with all dependent values adjusted violates
 //! one constraint of its rule, and no other rule.
 
-use super::circuit::{Rule, TransferCircuit, Wires};
-use super::tests::{DEPTH, Samples};
-use super::*;
+use super::{DEPTH, Samples};
 use crate::gadget::test_circuit::TestCircuit;
+use crate::transfer::circuit::{Rule, TransferCircuit, Wires};
+use crate::transfer::*;
 
 /// Returns an honest witness. The second note has no amount, so the first note determines
 /// the root.

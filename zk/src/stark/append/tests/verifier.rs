@@ -1,9 +1,11 @@
+//! Tests of the verifier, with valid and with tampered proofs.
+
 use std::sync::LazyLock;
 
 use winterfell::Proof;
 
-use super::samples::{Samples, tamper_digest};
-use super::*;
+use crate::stark::append::samples::{Samples, tamper_digest};
+use crate::stark::append::*;
 use crate::stark::layout::{MalformedProof, ProofSection};
 use crate::stark::verifier::CommitmentHasher;
 use crate::stark::{AIR_PROOF_BYTES_MAX, PROVEN_BITS_MIN};

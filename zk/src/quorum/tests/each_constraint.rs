@@ -14,15 +14,15 @@ use ark_ff::{AdditiveGroup, Field, PrimeField};
 use pyralog_kit::scaled;
 use pyralog_primitives::VotingPower;
 
-use super::circuit::{QuorumCircuit, Rule, Wires};
-use super::samples::Samples;
-use super::*;
 use crate::baby_jubjub::Point;
 use crate::eddsa::AttestationKey;
 use crate::field::encode_field_element;
 use crate::gadget::eddsa::SignatureRule;
 use crate::gadget::test_circuit::TestCircuit;
 use crate::gadget::{low_bits, to_bits};
+use crate::quorum::circuit::{QuorumCircuit, Rule, Wires};
+use crate::quorum::samples::Samples;
+use crate::quorum::*;
 
 /// Returns the sampling step for rules with many constraints. From scale 41 on, it is 1.
 fn step() -> usize {

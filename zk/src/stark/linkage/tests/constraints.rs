@@ -1,16 +1,18 @@
+//! Tests of the constraints, with valid and with tampered traces.
+
 use std::collections::BTreeSet;
 
 use pyralog_kit::scaled;
 use winterfell::math::FieldElement;
 use winterfell::math::fields::f64::BaseElement;
 
-use super::air::{
+use crate::stark::linkage::air::{
     CAPACITY_CONSTRAINTS, COUNTER_CONSTRAINTS, HEIGHT, PARENT_CONSTRAINTS, RATE_CONSTRAINTS, STEP,
     STEP_BASE, STEP_CONSTRAINT, STEP_ZERO_ROW, TIME,
 };
-use super::samples::{Samples, tamper_digest};
-use super::trace::{columns, first_state, remaining_elements, write_step};
-use super::*;
+use crate::stark::linkage::samples::{Samples, tamper_digest};
+use crate::stark::linkage::trace::{columns, first_state, remaining_elements, write_step};
+use crate::stark::linkage::*;
 use crate::stark::rescue::{Columns, LEFT, RIGHT, STATE_WIDTH, State};
 use crate::stark::violations::Constraint::{Boundary, Transition};
 use crate::stark::violations::{self, Constraint, corrupt_round};

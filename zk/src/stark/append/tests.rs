@@ -1,0 +1,2 @@
+mod constraints;
+mod verifier;

@@ -2,6 +2,7 @@
 
 pub mod clippy_bans;
 pub mod direction;
+pub mod file_names;
 pub mod links;
 pub mod lints;
 pub mod machine_paths;

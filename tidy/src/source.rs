@@ -91,5 +91,5 @@ pub(crate) fn rust_files(tree: &Tree) -> impl Iterator<Item = (&str, &str)> {
 /// `examples/` are recognized by [`BuildKind`] instead.
 fn is_named_as_test(path: &str) -> bool {
     let name = paths::without_extension(paths::name(path));
-    name == "tests" || name.ends_with("_tests") || paths::has_parent_named(path, "fuzz")
+    name == "tests" || paths::has_parent_named(path, "fuzz")
 }

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use pyralog_tidy::{
-    Tree, Violation, clippy_bans, direction, links, lints, machine_paths, module_docs, orphans,
-    public_integers, shared_build, versions,
+    Tree, Violation, clippy_bans, direction, file_names, links, lints, machine_paths, module_docs,
+    orphans, public_integers, shared_build, versions,
 };
 
 static REPOSITORY: LazyLock<Tree> = LazyLock::new(|| {
@@ -67,6 +67,11 @@ fn manifests_inherit_lints_and_license() {
 #[test]
 fn files_are_compiled() {
     assert_kept(orphans::check);
+}
+
+#[test]
+fn files_are_named_after_their_modules() {
+    assert_kept(file_names::check);
 }
 
 #[test]

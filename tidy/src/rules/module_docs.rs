@@ -29,5 +29,5 @@ fn opens_with_docs(text: &str) -> bool {
 
 fn is_sibling_test(path: &str) -> bool {
     let name = paths::without_extension(paths::name(path));
-    paths::has_parent_named(path, "src") && (name == "tests" || name.ends_with("_tests"))
+    paths::has_parent_named(path, "src") && name == "tests"
 }

@@ -5,6 +5,7 @@ mod clean;
 
 mod clippy_bans;
 mod direction;
+mod file_names;
 mod links;
 mod lints;
 mod machine_paths;
@@ -19,6 +20,7 @@ use clean::{Rule, assert_clean, assert_found, clean_tree, tree_with};
 const RULES: &[Rule] = &[
     pyralog_tidy::clippy_bans::check,
     pyralog_tidy::direction::check,
+    pyralog_tidy::file_names::check,
     pyralog_tidy::links::check,
     pyralog_tidy::lints::check,
     pyralog_tidy::machine_paths::check,

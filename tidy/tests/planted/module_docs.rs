@@ -29,7 +29,6 @@ fn file_without_module_docs_is_found() {
 fn sibling_tests_and_test_data_are_exempt() {
     for path in [
         "primitives/src/height/tests.rs",
-        "primitives/src/height_tests.rs",
         "primitives/tests/testdata/broken.rs",
     ] {
         assert_clean(module_docs::check, &tree_with(path, "fn a() {}\n"));

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use pyralog_kv::{
-    CheckpointError, Database, DiskSpace, Durability, OpenError, Options, StoreStopped,
+    CheckpointError, DiskSpace, Durability, KvDatabase, OpenError, Options, StoreStopped,
 };
 use pyralog_primitives::{GenesisHash, Height};
 
@@ -15,7 +15,7 @@ use crate::state_cache::StateCache;
 ///
 /// Any number of threads can read concurrently with one writer; writers are serialized.
 pub struct Store {
-    pub(crate) database: Database<Metadata>,
+    pub(crate) database: KvDatabase<Metadata>,
     /// Cache of state values, updated by every write.
     pub(crate) state_cache: StateCache,
 }
@@ -24,7 +24,7 @@ impl Store {
     /// Opens the store of a chain, or creates it if the directory is empty.
     pub fn open(dir: &Path, genesis: GenesisHash, options: Options) -> Result<Self, OpenError> {
         let store = Self {
-            database: Database::open(dir, Metadata::new(genesis), true, options)?,
+            database: KvDatabase::open(dir, Metadata::new(genesis), true, options)?,
             state_cache: StateCache::new(),
         };
         store.finish_rollback()?;
@@ -86,7 +86,7 @@ impl Store {
         Ok(())
     }
 
-    /// Creates an independent copy of the store; see [`Database::checkpoint`].
+    /// Creates an independent copy of the store; see [`KvDatabase::checkpoint`].
     pub fn checkpoint(&self, dir: &Path) -> Result<(), CheckpointError> {
         self.database.checkpoint(dir)
     }

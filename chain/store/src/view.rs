@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use pyralog_kv::{
-    CanonicalValue, ReadError, Reader, RowError, RowKey, Rows, ScanKind, Snapshot, corrupt_row,
+    CanonicalValue, KvSnapshot, ReadError, Reader, RowError, RowKey, Rows, ScanKind, corrupt_row,
 };
 use pyralog_primitives::action::{Key, Name, Writers};
 use pyralog_primitives::block::Block;
@@ -31,7 +31,7 @@ use crate::state_row::{StateKind, StateRow, entries_prefix, write_state_row};
 /// It prevents the engine from reclaiming replaced values, so hold it only for about the
 /// duration of a block.
 pub struct View {
-    snapshot: Snapshot,
+    snapshot: KvSnapshot,
     metadata: Metadata,
     head: Head,
 }

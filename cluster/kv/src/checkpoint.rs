@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use rocksdb::checkpoint::Checkpoint;
 
-use crate::database::{Database, DatabaseMetadata};
+use crate::database::{DatabaseMetadata, KvDatabase};
 use crate::error::{OpenError, StoreStopped};
 use crate::files::{Layout, make_dir};
 
@@ -31,7 +31,7 @@ pub enum CheckpointError {
     Stopped(#[from] StoreStopped),
 }
 
-impl<M: DatabaseMetadata> Database<M> {
+impl<M: DatabaseMetadata> KvDatabase<M> {
     /// Creates an independent copy of the database, as it is now, in a new directory.
     ///
     /// On the same file system the files are hard links, so it is fast and needs no extra

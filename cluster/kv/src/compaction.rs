@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
-use crate::database::{Database, DatabaseMetadata, Writer};
+use crate::database::{DatabaseMetadata, KvDatabase, Writer};
 use crate::engine::Durability;
 use crate::error::{ReadError, StoreStopped};
 use crate::family::Family;
@@ -28,7 +28,7 @@ impl Writer {
     }
 }
 
-impl<M: DatabaseMetadata> Database<M> {
+impl<M: DatabaseMetadata> KvDatabase<M> {
     /// Reclaims the disk space of deleted rows in these families, if there are many: about half
     /// of all.
     pub fn reclaim_space<E>(&self, families: &[Family]) -> Result<(), E>

@@ -1,6 +1,6 @@
 //! A durable set of column families with atomic batches.
 //!
-//! A [`Database`] knows nothing about its rows except one: the [metadata](DatabaseMetadata),
+//! A [`KvDatabase`] knows nothing about its rows except one: the [metadata](DatabaseMetadata),
 //! which every batch updates. The metadata contains the number of writes, by which recovery
 //! detects lost ones.
 
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{ByteCount, Hash};
 
-use crate::engine::{Batch, Durability, Engine, Reader, Snapshot, is_corruption};
+use crate::engine::{Batch, Durability, Engine, KvSnapshot, Reader, is_corruption};
 use crate::error::{OpenError, ReadError, StoreStopped};
 use crate::family::Family;
 use crate::files::{AcknowledgedFile, DirContents, Layout, lock_store, make_dir};
@@ -100,7 +100,7 @@ pub(crate) fn read_metadata<M: DatabaseMetadata>(reader: &Reader<'_>) -> Result<
 
 /// Column families on disk, or in memory. Any number of threads can read concurrently with
 /// one writer; writers are serialized.
-pub struct Database<M> {
+pub struct KvDatabase<M> {
     pub(crate) engine: Arc<Engine>,
     pub(crate) layout: Layout,
     pub(crate) options: Options,
@@ -137,7 +137,7 @@ pub enum DiskSpace {
     },
 }
 
-impl<M: DatabaseMetadata> Database<M> {
+impl<M: DatabaseMetadata> KvDatabase<M> {
     /// Opens a database, or creates it if the directory is empty. An existing database must
     /// have the id of `initial` if `has_known_id` is set.
     ///
@@ -266,8 +266,8 @@ impl<M: DatabaseMetadata> Database<M> {
     }
 
     /// Returns a snapshot of all data, with the metadata. It keeps the files open.
-    pub fn snapshot(&self) -> Result<(Snapshot, M), ReadError> {
-        let snapshot = Snapshot::of(&self.engine);
+    pub fn snapshot(&self) -> Result<(KvSnapshot, M), ReadError> {
+        let snapshot = KvSnapshot::of(&self.engine);
         let metadata = read_metadata(&snapshot.reader())?;
         Ok((snapshot, metadata))
     }

@@ -273,9 +273,9 @@ struct EngineSnapshot<'engine> {
 /// Data of all families at one moment; later writes do not change it.
 ///
 /// It prevents the engine from reclaiming replaced values, so do not hold it for long.
-pub struct Snapshot(SnapshotCell);
+pub struct KvSnapshot(SnapshotCell);
 
-impl Snapshot {
+impl KvSnapshot {
     pub(crate) fn of(engine: &Arc<Engine>) -> Self {
         Self(SnapshotCell::new(Arc::clone(engine), |engine| {
             let snapshot = engine.db.snapshot();
@@ -295,7 +295,7 @@ impl Snapshot {
     }
 }
 
-/// Reader of rows. All reads from a [`Snapshot`] are consistent.
+/// Reader of rows. All reads from a [`KvSnapshot`] are consistent.
 pub struct Reader<'engine> {
     engine: &'engine Engine,
     snapshot: Option<&'engine rocksdb::Snapshot<'engine>>,

@@ -1,15 +1,15 @@
 //! Durable column families with atomic batches, on `RocksDB`.
 //!
-//! The store of a chain and the partitions of a cluster are each a [`Database`], with their own
+//! The store of a chain and the partitions of a cluster are each a [`KvDatabase`], with their own
 //! [families](Family) and [row types](Rows).
 //!
 //! ```text
-//! Database::open ─▶ writer ─▶ batch ─▶ write      one writer
+//! KvDatabase::open ─▶ writer ─▶ batch ─▶ write      one writer
 //!               └─▶ reader, snapshot              many readers
 //! ```
 //!
 //! Invariants:
-//! - a batch that [`Database::write`] has synced is present after any crash, or the database
+//! - a batch that [`KvDatabase::write`] has synced is present after any crash, or the database
 //!   does not open and reports the loss;
 //! - a failed open changes nothing;
 //! - no bytes on disk make this crate panic;
@@ -40,8 +40,10 @@ mod rows;
 mod verify;
 
 pub use checkpoint::CheckpointError;
-pub use database::{Database, DatabaseKind, DatabaseMetadata, DiskSpace, Meta, Writer};
-pub use engine::{Batch, Cursor, Durability, MemoryRead, Reader, ScanKind, Snapshot, corrupt_row};
+pub use database::{DatabaseKind, DatabaseMetadata, DiskSpace, KvDatabase, Meta, Writer};
+pub use engine::{
+    Batch, Cursor, Durability, KvSnapshot, MemoryRead, Reader, ScanKind, corrupt_row,
+};
 pub use error::{OpenError, ReadError, StoreStopped};
 pub use family::{AccessPattern, Family};
 pub use import::Import;

@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use crate::database::{Database, DatabaseMetadata, engine_error};
+use crate::database::{DatabaseMetadata, KvDatabase, engine_error};
 use crate::engine::{Engine, Reader, ScanKind};
 use crate::error::{OpenError, ReadError};
 use crate::family::Family;
@@ -42,7 +42,7 @@ pub enum VerifyError {
     Read(#[from] ReadError),
 }
 
-impl<M: DatabaseMetadata> Database<M> {
+impl<M: DatabaseMetadata> KvDatabase<M> {
     /// Verifies the logs, then passes a reader to `read_rows` that reads all rows from the
     /// files, with their checksums. Writes are blocked only briefly at the start.
     pub fn verify_files<T>(
@@ -80,10 +80,10 @@ fn verify_logs(layout: &Layout) -> Result<(), VerifyError> {
 }
 
 /// Guard that prevents the engine from deleting files.
-struct DeletionGuard<'database, M: DatabaseMetadata>(&'database Database<M>);
+struct DeletionGuard<'database, M: DatabaseMetadata>(&'database KvDatabase<M>);
 
 impl<'database, M: DatabaseMetadata> DeletionGuard<'database, M> {
-    fn of(database: &'database Database<M>) -> Result<Self, OpenError> {
+    fn of(database: &'database KvDatabase<M>) -> Result<Self, OpenError> {
         let disabled = database.engine.db().disable_file_deletions();
         disabled.map_err(|error| engine_error(&database.layout, &error))?;
         Ok(Self(database))

@@ -20,7 +20,7 @@ use futures::executor::block_on;
 use futures::future::join_all;
 use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
 use pyralog_kv::{
-    AccessPattern, Batch, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options,
+    AccessPattern, Batch, DatabaseKind, DatabaseMetadata, Durability, Family, KvDatabase, Options,
     RowError, RowKey, RowValue, Rows,
 };
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
@@ -170,7 +170,7 @@ fn compare_commits() {
             file.sync_data().expect("the disk of a bench works");
         }
     });
-    let plain = Database::open(
+    let plain = KvDatabase::open(
         &dir.path().join("plain"),
         Plain(0),
         false,
@@ -207,7 +207,7 @@ fn compare_commits() {
 }
 
 /// Writes rows like the committer of a pyramid, but without records: all that wait share a sync.
-fn commit_plain(plain: &Database<Plain>, queue: &mpsc::Receiver<(i32, oneshot::Sender<()>)>) {
+fn commit_plain(plain: &KvDatabase<Plain>, queue: &mpsc::Receiver<(i32, oneshot::Sender<()>)>) {
     while let Ok(first) = queue.recv() {
         let mut group = vec![first];
         while let Ok(next) = queue.recv_timeout(NEXT_REQUEST_WAIT) {
@@ -225,7 +225,7 @@ fn commit_plain(plain: &Database<Plain>, queue: &mpsc::Receiver<(i32, oneshot::S
     }
 }
 
-fn write_plain(plain: &Database<Plain>, batch: Batch<'_>) {
+fn write_plain(plain: &KvDatabase<Plain>, batch: Batch<'_>) {
     let mut writer = plain.writer().expect("nothing has failed");
     let metadata = plain.metadata();
     let written = plain.write(
@@ -304,7 +304,7 @@ impl Rows for PlainRows {
 fn compare_reads() {
     let pyramid = Pyramid::in_memory(Options::default()).expect("memory takes a database");
     let id = create_table(&pyramid);
-    let plain = Database::in_memory(Plain(0), Options::default());
+    let plain = KvDatabase::in_memory(Plain(0), Options::default());
     let plain = plain.expect("memory takes a database");
     let mut batch = plain.batch();
     insert_rows(&pyramid, id, 0..ROW_COUNT);

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{Builder, JoinHandle};
 
 use pyralog_kv::{
-    Batch, Database, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind, corrupt_row,
+    Batch, KvDatabase, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind, corrupt_row,
 };
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
@@ -62,7 +62,7 @@ pub(crate) const NODE_LEVELS: u32 = 4;
 
 /// Commands that are written together.
 pub(crate) struct CommitGroup<'database> {
-    database: &'database Database<Metadata>,
+    database: &'database KvDatabase<Metadata>,
     reader: Reader<'database>,
     batch: Batch<'database>,
     current: Overlay,
@@ -129,7 +129,7 @@ pub(crate) struct PartitionUpdate {
 }
 
 impl<'database> CommitGroup<'database> {
-    pub(crate) fn new(database: &'database Database<Metadata>) -> Self {
+    pub(crate) fn new(database: &'database KvDatabase<Metadata>) -> Self {
         Self {
             database,
             reader: database.reader(),

@@ -1,6 +1,6 @@
 //! Partitions of a database: rows with their history and provable records.
 //!
-//! A [`Pyramid`] contains the partitions of one node in a [`Database`](pyralog_kv::Database).
+//! A [`Pyramid`] contains the partitions of one node in a [`KvDatabase`](pyralog_kv::KvDatabase).
 //! Each partition is a set of rows and index entries that changes only by
 //! [commands](pyralog_types::command). Every change of a row appends a
 //! [record](pyralog_records) to the record log of the partition.
@@ -12,7 +12,7 @@
 //! committer::run      takes all queued commands as a group (group commit)
 //! CommitGroup::apply  checks each one against the rows and the commands before it
 //! CommitGroup::finish hashes all new records, and builds one batch
-//! Database::write     writes the batch with one sync
+//! KvDatabase::write     writes the batch with one sync
 //! Pyramid::commit     returns the version after the command
 //! ```
 //!

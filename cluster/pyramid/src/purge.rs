@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use pyralog_kv::{Database, Durability, Family, Rows, StoreStopped};
+use pyralog_kv::{Durability, Family, KvDatabase, Rows, StoreStopped};
 
 use crate::header::{Metadata, PartitionId};
 use crate::pyramid::{Partition, Pyramid, Shared};
@@ -68,7 +68,7 @@ impl Purge {
     }
 
     /// Adds ranges from which the last write has deleted rows.
-    pub(crate) fn add(&self, ranges: Vec<ErasedRange>, database: &Database<Metadata>) {
+    pub(crate) fn add(&self, ranges: Vec<ErasedRange>, database: &KvDatabase<Metadata>) {
         if !ranges.is_empty() {
             let sequence = database.latest_sequence();
             self.last_erasure.store(sequence, Ordering::Relaxed);

@@ -8,7 +8,7 @@ use std::thread::{Builder, JoinHandle};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use pyralog_kv::{
-    Batch, CheckpointError, Database, DatabaseMetadata as _, Durability, Options, ReadError,
+    Batch, CheckpointError, DatabaseMetadata as _, Durability, KvDatabase, Options, ReadError,
     Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
 };
 use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
@@ -57,7 +57,7 @@ pub(crate) struct Partition {
 
 /// State that the committer and the readers share.
 pub(crate) struct Shared {
-    pub(crate) database: Database<Metadata>,
+    pub(crate) database: KvDatabase<Metadata>,
     /// State after the last group. Held while a group is applied.
     partitions: Mutex<BTreeMap<PartitionId, Partition>>,
     /// Schemas, for readers. Published before the rows are written, so that a snapshot always
@@ -164,7 +164,7 @@ impl Pyramid {
     /// is empty.
     pub fn open(dir: &Path, options: Options) -> Result<Self, OpenError> {
         let initial = Metadata::new(random_cluster_id()?);
-        Self::start(Database::open(dir, initial, false, options)?)
+        Self::start(KvDatabase::open(dir, initial, false, options)?)
     }
 
     /// Opens the database of a cluster with this id in a directory, or creates it if the directory is
@@ -174,12 +174,17 @@ impl Pyramid {
         cluster: ClusterId,
         options: Options,
     ) -> Result<Self, OpenError> {
-        Self::start(Database::open(dir, Metadata::new(cluster), true, options)?)
+        Self::start(KvDatabase::open(
+            dir,
+            Metadata::new(cluster),
+            true,
+            options,
+        )?)
     }
 
     /// Opens the database in a directory that must contain one.
     pub fn open_existing(dir: &Path, options: Options) -> Result<Self, OpenError> {
-        if Database::<Metadata>::exists(dir)? {
+        if KvDatabase::<Metadata>::exists(dir)? {
             return Self::open(dir, options);
         }
         let dir = dir.to_owned();
@@ -189,10 +194,10 @@ impl Pyramid {
     /// Creates a database that exists only in memory.
     pub fn in_memory(options: Options) -> Result<Self, OpenError> {
         let initial = Metadata::new(random_cluster_id()?);
-        Self::start(Database::in_memory(initial, options)?)
+        Self::start(KvDatabase::in_memory(initial, options)?)
     }
 
-    fn start(database: Database<Metadata>) -> Result<Self, OpenError> {
+    fn start(database: KvDatabase<Metadata>) -> Result<Self, OpenError> {
         let partitions = load_partitions(&database)?;
         let schemas = partitions.iter();
         let schemas = schemas.map(|(id, partition)| (*id, Arc::clone(&partition.schemas)));
@@ -426,7 +431,7 @@ fn random_cluster_id() -> Result<ClusterId, OpenError> {
 }
 
 fn load_partitions(
-    database: &Database<Metadata>,
+    database: &KvDatabase<Metadata>,
 ) -> Result<BTreeMap<PartitionId, Partition>, ReadError> {
     let reader = database.reader();
     let mut partitions = BTreeMap::new();

@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, Weak};
 
 use pyralog_kv::{
-    Cursor, ReadError, Reader, RowError, RowKey, RowValue, ScanKind, Snapshot, corrupt_row,
+    Cursor, KvSnapshot, ReadError, Reader, RowError, RowKey, RowValue, ScanKind, corrupt_row,
 };
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, Schema};
@@ -32,7 +32,7 @@ use crate::schemas::Schemas;
 /// It keeps replaced data on the disk, so do not hold it for long.
 #[derive(Clone)]
 pub struct PartitionSnapshot {
-    snapshot: Arc<Snapshot>,
+    snapshot: Arc<KvSnapshot>,
     pub(crate) id: PartitionId,
     pub(crate) header: Arc<PartitionHeader>,
     last_leaf: Hash,

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use pyralog_kv::{
-    AccessPattern, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options, RowError,
-    RowKey, RowValue, Rows,
+    AccessPattern, DatabaseKind, DatabaseMetadata, Durability, Family, KvDatabase, Options,
+    RowError, RowKey, RowValue, Rows,
 };
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{Hash, SecretKey};
@@ -94,7 +94,7 @@ impl Rows for Pairs {
 }
 
 /// State machine in `RocksDB`, like a partition. The bench is too short to need snapshots.
-struct Store(Database<WriteCount>);
+struct Store(KvDatabase<WriteCount>);
 
 impl Store {
     fn write<'a>(
@@ -187,7 +187,7 @@ async fn main() {
         .unwrap();
     tokio::spawn(network.serve(peers, raft.clone()));
     let store =
-        Database::open(&dir.join("pairs"), WriteCount(0), true, Options::default()).unwrap();
+        KvDatabase::open(&dir.join("pairs"), WriteCount(0), true, Options::default()).unwrap();
     let group = raft.start_group(
         GroupId::new(1),
         Arc::new(Store(store)),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use pyralog_kv::{
-    Database, DatabaseKind, DatabaseMetadata, Family, OpenError as StoreError, Options,
+    DatabaseKind, DatabaseMetadata, Family, KvDatabase, OpenError as StoreError, Options,
 };
 use pyralog_primitives::Hash;
 use pyralog_pyramid::{OpenError, Pyramid};
@@ -80,7 +80,7 @@ impl DatabaseMetadata for OtherMetadata {
 #[test]
 fn store_of_a_chain_is_no_database() {
     let dir = tempfile::tempdir().unwrap();
-    drop(Database::open(dir.path(), OtherMetadata(0), true, Options::default()).unwrap());
+    drop(KvDatabase::open(dir.path(), OtherMetadata(0), true, Options::default()).unwrap());
     let error = open_error(dir.path());
     assert!(matches!(error, StoreError::WrongKind { .. }), "{error}");
 }

@@ -23,7 +23,7 @@ use pyralog_core::pool::PoolEvent;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{BlockCount, SecretKey};
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
@@ -258,7 +258,7 @@ pub(crate) fn app_address(settings: &ConsensusSettings) -> Result<Option<&str>, 
 pub(crate) async fn connect_app(
     settings: &ConsensusSettings,
     genesis: &Genesis,
-    replica: &Replica,
+    replica: &ChainReplica,
     home: &Home,
 ) -> Result<Option<ExternalApp>, NodeError> {
     let (address, application) = match (app_address(settings)?, genesis.application()) {

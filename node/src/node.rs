@@ -32,7 +32,7 @@ use pyralog_rpc::sql_metrics::DatabaseObserver;
 use pyralog_rpc::{AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget, WebConsole};
 use pyralog_session::WeakDatabase;
 use pyralog_store::Store;
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_swarm::{PeerAddress, Swarm, SwarmChannel, SwarmHandle};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::net::TcpListener;
@@ -347,7 +347,11 @@ impl SharedHandles {
         home: &Home,
         settings: &Settings,
         (key, disks): (Option<&ValidatorKey>, Option<ConsensusDisks>),
-        (replica, app, channels): (Replica, Option<ExternalApp>, Option<Channels<SwarmChannel>>),
+        (replica, app, channels): (
+            ChainReplica,
+            Option<ExternalApp>,
+            Option<Channels<SwarmChannel>>,
+        ),
     ) -> Result<Vec<NamedThread>, NodeError> {
         let is_takeover = disks.is_some();
         let memory = open_consensus(network, home, (key.and_then(ValidatorKey::local), disks))?;
@@ -402,7 +406,7 @@ impl SharedHandles {
         network: &ChainSpec,
         home: &Home,
         settings: &Settings,
-        (replica, cometbft): (Replica, CometBft),
+        (replica, cometbft): (ChainReplica, CometBft),
     ) -> NamedThread {
         let thread = AbciThread {
             app: LedgerApp::new(replica.ledger),
@@ -511,7 +515,7 @@ fn open(
     home: &Home,
     settings: &Settings,
     files: FileLimits,
-) -> Result<Replica, NodeError> {
+) -> Result<ChainReplica, NodeError> {
     let options = Options {
         cache: settings.store.cache,
         reserve: settings.store.free_bytes_min,
@@ -519,7 +523,7 @@ fn open(
         open_file_count_max: Some(files.store),
     };
     let memory_max = settings.ledger.memory_max;
-    let opened = Replica::open(&home.store(), &network.genesis, options, memory_max);
+    let opened = ChainReplica::open(&home.store(), &network.genesis, options, memory_max);
     opened.map_err(NodeError::from)
 }
 

@@ -26,7 +26,7 @@ use pyralog_primitives::{
     Round, SecretKey, SignBytes, Signature, TimestampMs,
 };
 use pyralog_store::Store;
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_tree::StateTree;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
@@ -103,7 +103,7 @@ impl Accounts {
 }
 
 /// Creates a chain whose genesis state contains these accounts.
-fn create_replica(dir: &std::path::Path, genesis: &Genesis, accounts: &Accounts) -> Replica {
+fn create_replica(dir: &std::path::Path, genesis: &Genesis, accounts: &Accounts) -> ChainReplica {
     let mut state = genesis_state(genesis);
     for key in &accounts.keys {
         let address = key.address();
@@ -123,11 +123,11 @@ fn create_replica(dir: &std::path::Path, genesis: &Genesis, accounts: &Accounts)
         .expect("the store is new");
     store.close().expect("nothing failed before");
     let memory_max = ByteCount::new(1 << 30);
-    Replica::open(dir, genesis, Options::default(), memory_max).expect("it was just written")
+    ChainReplica::open(dir, genesis, Options::default(), memory_max).expect("it was just written")
 }
 
 /// Builds blocks and commits each one while the next one is built.
-fn add_blocks(replica: &mut Replica, blocks: impl Iterator<Item = Vec<Transaction>>) {
+fn add_blocks(replica: &mut ChainReplica, blocks: impl Iterator<Item = Vec<Transaction>>) {
     let store = Arc::clone(replica.store());
     let (batches, to_commit) = sync_channel::<CommitBatch>(1);
     let (durable, acknowledged) = sync_channel(BATCH_BLOCK_COUNT as usize);
@@ -155,7 +155,7 @@ fn add_blocks(replica: &mut Replica, blocks: impl Iterator<Item = Vec<Transactio
 }
 
 /// Builds and finalizes one block.
-fn finalize_block(replica: &mut Replica, transactions: Vec<Transaction>) -> CommitBatch {
+fn finalize_block(replica: &mut ChainReplica, transactions: Vec<Transaction>) -> CommitBatch {
     let genesis = replica.ledger.genesis();
     let certificate = |height, block| certificate(genesis, height, block);
     let (parent, height) = (replica.ledger.info().block, replica.ledger.info().height);

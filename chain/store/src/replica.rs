@@ -1,6 +1,6 @@
 //! Replica of a chain: the ledger and the store of one node.
 //!
-//! The ledger has no IO, and the store knows no rules of the chain; [`Replica`] combines
+//! The ledger has no IO, and the store knows no rules of the chain; [`ChainReplica`] combines
 //! them. A final block is applied in three steps:
 //!
 //! 1. the ledger finalizes the block and returns a batch;
@@ -15,6 +15,6 @@ mod proofs;
 pub mod snapshot;
 mod view;
 
-pub use ledger::{DurableState, OpenError, Replica};
+pub use ledger::{ChainReplica, DurableState, OpenError};
 pub use proofs::{ProofError, Prover};
 pub use view::ViewReader;

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::protocol::{Delta, Progress, Repair, Replica as _, capture, merge, pull};
+use crate::protocol::{Delta, Progress, Repair, SiteReader as _, capture, merge, pull};
 use crate::sql::Connection;
 use crate::{Endpoint, GossipError, TableSpec};
 

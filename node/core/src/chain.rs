@@ -79,7 +79,7 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{Address, BlockCount, Height};
 use pyralog_safety::disk::Disk;
-use pyralog_store::replica::{OpenError, Replica};
+use pyralog_store::replica::{ChainReplica, OpenError};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
 
@@ -122,7 +122,7 @@ pub struct ChainComponents<E, S, D, N> {
     /// Settings of the driver.
     pub settings: Settings,
     /// Ledger with its store.
-    pub replica: Replica,
+    pub replica: ChainReplica,
     /// ABCI application beside the ledger; `None` if the network has none.
     pub app: Option<ExternalApp>,
     /// Consensus engine at the start.
@@ -293,7 +293,7 @@ where
 }
 
 /// Returns the last block and its quorum certificate.
-fn last_block(replica: &Replica) -> Result<Option<(Arc<Block>, Certificate)>, OpenError> {
+fn last_block(replica: &ChainReplica) -> Result<Option<(Arc<Block>, Certificate)>, OpenError> {
     use pyralog_chain::Application;
     let height = replica.ledger.info().height;
     if height.get() == 0 {

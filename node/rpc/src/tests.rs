@@ -21,7 +21,7 @@ use pyralog_primitives::certificate::Signers;
 use pyralog_primitives::codec::{List, Version};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{Amount, ByteCount, DurationMs, Hash, Height, Nonce, PublicKey, Round};
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_telemetry::metrics::Metrics;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -58,7 +58,7 @@ fn test_context() -> TestContext {
     let genesis = Genesis::parse(&document).unwrap();
     let memory_max = ByteCount::new(1 << 29);
     let replica =
-        Replica::open(directory.path(), &genesis, Options::default(), memory_max).unwrap();
+        ChainReplica::open(directory.path(), &genesis, Options::default(), memory_max).unwrap();
     let head = ChainHead::load(&replica).unwrap();
     let metrics = Arc::new(Metrics::new("0"));
     let store = Arc::clone(replica.store());
@@ -182,7 +182,7 @@ async fn transaction_of_an_uncommitted_block_is_pending() {
         Genesis::parse(&development::genesis_document()).unwrap(),
         tempfile::tempdir().unwrap(),
     );
-    let mut ledger = Replica::open(
+    let mut ledger = ChainReplica::open(
         directory.path(),
         &genesis,
         Options::default(),

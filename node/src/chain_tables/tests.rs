@@ -8,7 +8,7 @@ use pyralog_kv::Options;
 use pyralog_primitives::{ByteCount, Hash};
 use pyralog_session::{Database, ExternalTables as _, Users};
 use pyralog_sql::catalog::{Name, ObjectId, Table, row_prefix};
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_types::storage::{Direction, KeyRange};
 use pyralog_types::{ColumnOrder, Datum, KeyBuilder, Text, prefix_end};
 use tempfile::TempDir;
@@ -28,7 +28,7 @@ fn chain_tables() -> (ChainTables, TempDir) {
     let genesis = Genesis::parse(&development::genesis_document()).unwrap();
     let memory_max = ByteCount::new(1 << 29);
     let replica =
-        Replica::open(directory.path(), &genesis, Options::default(), memory_max).unwrap();
+        ChainReplica::open(directory.path(), &genesis, Options::default(), memory_max).unwrap();
     let tables = ChainTables::new(Sources {
         store: Arc::clone(replica.store()),
         genesis,

@@ -35,7 +35,7 @@ impl StateReader for DurableState {
 }
 
 /// A ledger and its store.
-pub struct Replica {
+pub struct ChainReplica {
     /// The ledger.
     pub ledger: Ledger<DurableState>,
     store: Arc<Store>,
@@ -87,7 +87,7 @@ pub enum OpenError {
     },
 }
 
-impl Replica {
+impl ChainReplica {
     /// Opens the chain in a directory, or creates it from the genesis. `memory_max` limits
     /// the memory of blocks that are not durable; it must be at least
     /// [`pyralog_chain::memory_min`]; zero selects that.

@@ -32,7 +32,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockId, ByteCount, Height, StateRoot};
 
-use crate::replica::Replica;
+use crate::replica::ChainReplica;
 
 /// Size of each chunk but the last. Too low: many round trips. Too high: a chunk exceeds the limit of RPC responses.
 pub const CHUNK_BYTES: usize = 1024 * 1024;
@@ -331,7 +331,7 @@ fn import(
     store.close().map_err(disk)?;
     // Opening computes the state root after the write set, and compares it with that of the batch.
     let replica =
-        Replica::open(dir, genesis, Options::default(), CHECK_MEMORY_MAX).map_err(invalid)?;
+        ChainReplica::open(dir, genesis, Options::default(), CHECK_MEMORY_MAX).map_err(invalid)?;
     // A light client knows only the finality rule of genesis, and peers would ban a node that serves a weaker certificate.
     if trusted.certificate.is_some() {
         replica

@@ -23,7 +23,7 @@ use pyralog_primitives::{
     Amount, BlockId, ByteCount, Compute, DurationMs, Height, LeafIndex, Nonce, Round, SecretKey,
     SignBytes, TimestampMs, TransactionId,
 };
-use pyralog_store::replica::{ProofError, Replica};
+use pyralog_store::replica::{ChainReplica, ProofError};
 
 const CHAIN: &str = "dev-replica";
 
@@ -60,9 +60,9 @@ fn genesis() -> Genesis {
     .unwrap()
 }
 
-fn open(dir: &Path) -> Replica {
+fn open(dir: &Path) -> ChainReplica {
     let memory_max = ByteCount::new(1 << 29);
-    Replica::open(dir, &genesis(), Options::default(), memory_max).unwrap()
+    ChainReplica::open(dir, &genesis(), Options::default(), memory_max).unwrap()
 }
 
 fn certificate(height: Height, block: BlockId) -> Certificate {
@@ -76,7 +76,7 @@ fn certificate(height: Height, block: BlockId) -> Certificate {
 }
 
 /// Builds, finalizes and commits a block.
-fn add(replica: &mut Replica, transactions: Vec<Transaction>) -> CommitBatch {
+fn add(replica: &mut ChainReplica, transactions: Vec<Transaction>) -> CommitBatch {
     let (parent, height) = (replica.ledger.info().block, replica.ledger.info().height);
     let draft = BlockDraft {
         seal: Seal::Empty,
@@ -148,7 +148,7 @@ fn verify(file: &ChainProof) -> Height {
 }
 
 /// Creates a chain of three blocks, the last of which is empty.
-fn chain(dir: &Path) -> (Replica, Vec<TransactionId>) {
+fn chain(dir: &Path) -> (ChainReplica, Vec<TransactionId>) {
     let mut replica = open(dir);
     let put = Action::Put {
         namespace: Name::new("com.example").unwrap(),
@@ -197,7 +197,7 @@ fn reopened_chain_continues_from_its_last_block() {
     assert_eq!(verify(&file), Height::new(3));
 }
 
-fn check_proofs(replica: &Replica, ids: &[TransactionId]) {
+fn check_proofs(replica: &ChainReplica, ids: &[TransactionId]) {
     let state = replica.prover().prove_state(&account(1)).unwrap();
     assert_eq!(verify(&state), Height::new(2));
     let absent = replica.prover().prove_state(&account(77)).unwrap();
@@ -275,7 +275,7 @@ fn replica_refuses_memory_limit_below_largest_blocks() {
     let directory = tempfile::tempdir().unwrap();
     let open = |memory_max| {
         let memory_max = ByteCount::new(memory_max);
-        Replica::open(directory.path(), &genesis(), Options::default(), memory_max)
+        ChainReplica::open(directory.path(), &genesis(), Options::default(), memory_max)
     };
     let min = pyralog_chain::memory_min(genesis().parameters(), ConsensusKind::Solo).get();
     assert!(open(0).is_ok());

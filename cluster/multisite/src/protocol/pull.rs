@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clock::{Stamp, Time};
 use super::row::{Row, RowId};
-use super::store::{Replica, Site};
+use super::store::{Site, SiteReader};
 use super::table::DefinitionHash;
 use crate::GossipError;
 
@@ -42,7 +42,7 @@ impl Delta {
     /// Reads rows of a peer that has just passed [`Site::check_peer`].
     pub(super) async fn fetch(
         local: &Site,
-        peer: &mut impl Replica,
+        peer: &mut impl SiteReader,
         ids: &[RowId],
     ) -> Result<Self, GossipError> {
         let rows = peer.rows(ids).await?;
@@ -75,7 +75,7 @@ impl Site {
 /// Returns at most `limit` rows that the local site lacks; `None` if it has caught up with the peer.
 pub(crate) async fn pull(
     local: &Site,
-    peer: &mut impl Replica,
+    peer: &mut impl SiteReader,
     limit: usize,
 ) -> Result<Option<Delta>, GossipError> {
     let remote = peer.site().await?;

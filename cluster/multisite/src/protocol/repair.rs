@@ -6,7 +6,7 @@
 
 use super::pull::Delta;
 use super::row::RowId;
-use super::store::Replica;
+use super::store::SiteReader;
 use crate::GossipError;
 
 /// Depth-first comparison with a peer. It has at most 256 nodes for each level.
@@ -54,8 +54,8 @@ impl Repair {
     /// compared row by row. A failed step may be repeated.
     pub(crate) async fn step(
         &mut self,
-        local: &mut impl Replica,
-        peer: &mut impl Replica,
+        local: &mut impl SiteReader,
+        peer: &mut impl SiteReader,
         limit: usize,
     ) -> Result<Option<Delta>, GossipError> {
         if self.ids.len() >= limit || self.nodes.is_empty() {

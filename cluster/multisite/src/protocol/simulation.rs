@@ -25,7 +25,9 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use self::database::{COUNTER, Connection, Database, OLD_COLUMN, REGISTERS};
 use self::oracle::Oracle;
-use super::{Delta, Key, Operation, Progress, Repair, Replica as _, Values, capture, merge, pull};
+use super::{
+    Delta, Key, Operation, Progress, Repair, SiteReader as _, Values, capture, merge, pull,
+};
 use crate::GossipError;
 
 /// Events in the phase with faults.

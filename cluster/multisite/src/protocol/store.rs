@@ -130,7 +130,7 @@ pub(crate) struct Summary {
 }
 
 /// Replicated state of a site, for reading. Each call may see a later state than the one before.
-pub(crate) trait Replica {
+pub(crate) trait SiteReader {
     async fn site(&mut self) -> Result<Site, GossipError>;
 
     /// Returns the first rows whose entry for an origin is in `(after, through]`, ordered by it.
@@ -157,7 +157,7 @@ pub(crate) trait Replica {
 }
 
 /// Local database. Its transactions are `READ COMMITTED`. After an error, the caller rolls back.
-pub(crate) trait Store: Replica {
+pub(crate) trait Store: SiteReader {
     /// Begins a transaction that excludes those of other agents of the site.
     async fn begin(&mut self) -> Result<TransactionStart, GossipError>;
 

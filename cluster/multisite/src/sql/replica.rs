@@ -7,7 +7,7 @@ use tokio_postgres::types::Type;
 
 use super::{Connection, FORMAT, column, decode};
 use crate::GossipError;
-use crate::protocol::{Digest, Replica, Row, RowId, Site, Stamp, Summary, Time};
+use crate::protocol::{Digest, Row, RowId, Site, SiteReader, Stamp, Summary, Time};
 
 impl Connection {
     /// Reads the state of the site and the clock of the database. `locking` ends the query.
@@ -27,7 +27,7 @@ impl Connection {
     }
 }
 
-impl Replica for Connection {
+impl SiteReader for Connection {
     async fn site(&mut self) -> Result<Site, GossipError> {
         Ok(self.read_site("").await?.0)
     }

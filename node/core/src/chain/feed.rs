@@ -12,7 +12,7 @@ use pyralog_primitives::state::ChainState;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{BlockId, Height, StateRoot, TimestampMs, TransactionId};
-use pyralog_store::replica::{OpenError, Replica};
+use pyralog_store::replica::{ChainReplica, OpenError};
 use tokio::sync::watch;
 
 /// Number of cached blocks for readers that are up to date. Too low: a slightly late
@@ -42,7 +42,7 @@ pub struct ChainHead {
 
 impl ChainHead {
     /// Returns the last durable block.
-    pub fn load(replica: &Replica) -> Result<Self, OpenError> {
+    pub fn load(replica: &ChainReplica) -> Result<Self, OpenError> {
         let tip = replica.ledger.info();
         let value = replica.store().get(&StateKey::Chain)?;
         let chain = value.and_then(|value| ChainState::decode(&value).ok());

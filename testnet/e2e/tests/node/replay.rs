@@ -17,7 +17,7 @@ use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, Vi
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Amount, ByteCount, Height};
 use pyralog_store::Store;
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_testnet::Sandbox;
 use pyralog_tree::StateTree;
 
@@ -101,12 +101,12 @@ pub(crate) fn replay(sandbox: &Sandbox, head: &NodeStatus, told: &[AcknowledgedP
 
 /// Opens the chain of a stopped node, which verifies the state root, and checks that it
 /// has at least the height of `head`.
-pub(crate) fn open(sandbox: &Sandbox, head: &NodeStatus) -> (Genesis, Replica) {
+pub(crate) fn open(sandbox: &Sandbox, head: &NodeStatus) -> (Genesis, ChainReplica) {
     let chain = sandbox.home().join("dev-local");
     let document = fs::read_to_string(chain.join("genesis.toml")).unwrap();
     let genesis = Genesis::parse(&document).unwrap();
     let options = Options::default();
-    let replica = Replica::open(&chain.join("store"), &genesis, options, MEMORY_MAX).unwrap();
+    let replica = ChainReplica::open(&chain.join("store"), &genesis, options, MEMORY_MAX).unwrap();
     let stored = replica.store().head().unwrap();
     assert!(stored.height >= head.height, "{stored:?} {head:?}");
     (genesis, replica)

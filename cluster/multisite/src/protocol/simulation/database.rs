@@ -12,9 +12,9 @@ use super::oracle::WriteId;
 use super::{Shared, World};
 use crate::GossipError;
 use crate::protocol::{
-    CLOCK_DRIFT_MAX, Change, Digest, Key, MergeRule, Operation, Page, Record, Replica, Row, RowId,
-    RowUpdate, Site, SiteId, Stamp, Store, Summary, Table, Tables, Time, TransactionStart, Values,
-    Version, Write,
+    CLOCK_DRIFT_MAX, Change, Digest, Key, MergeRule, Operation, Page, Record, Row, RowId,
+    RowUpdate, Site, SiteId, SiteReader, Stamp, Store, Summary, Table, Tables, Time,
+    TransactionStart, Values, Version, Write,
 };
 
 pub(super) const COUNTER: &str = "count";
@@ -303,7 +303,7 @@ impl Drop for Connection {
     }
 }
 
-impl Replica for Connection {
+impl SiteReader for Connection {
     async fn site(&mut self) -> Result<Site, GossipError> {
         Ok(self.call().await?.site.clone())
     }

@@ -23,7 +23,7 @@ use pyralog_primitives::{
 use pyralog_safety::guard::{Guard, guard_path};
 use pyralog_signer::disk::FileDisk;
 use pyralog_store::Store;
-use pyralog_store::replica::Replica;
+use pyralog_store::replica::ChainReplica;
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
@@ -101,7 +101,7 @@ impl TestNetwork {
         let options = Options::default();
         let memory_max = ByteCount::new(1 << 29);
         let store = node.directory.join("store");
-        let replica = Replica::open(&store, genesis, options, memory_max).unwrap();
+        let replica = ChainReplica::open(&store, genesis, options, memory_max).unwrap();
         let head = crate::chain::ChainHead::load(&replica).unwrap();
         let metrics = Arc::new(Metrics::new("test"));
         let store = Arc::clone(replica.store());

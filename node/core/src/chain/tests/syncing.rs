@@ -24,7 +24,7 @@ use pyralog_primitives::vote::{Vote, VoteKind};
 use pyralog_primitives::{BlockId, ByteCount, Height, Round, SignBytes, TimestampMs};
 use pyralog_signer::disk::FileDisk;
 use pyralog_store::Store;
-use pyralog_store::replica::{DurableState, Replica};
+use pyralog_store::replica::{ChainReplica, DurableState};
 use pyralog_swarm::{
     Clock as SwarmClock, ConnectionLimits as SwarmLimits, PeerAddress, Swarm, SwarmSettings,
 };
@@ -54,9 +54,9 @@ struct Plan {
     peers: u32,
 }
 
-fn open(directory: &Path, genesis: &Genesis) -> Replica {
+fn open(directory: &Path, genesis: &Genesis) -> ChainReplica {
     let memory_max = ByteCount::new(1 << 29);
-    Replica::open(directory, genesis, Options::default(), memory_max).unwrap()
+    ChainReplica::open(directory, genesis, Options::default(), memory_max).unwrap()
 }
 
 /// Returns a certificate signed by all validators.

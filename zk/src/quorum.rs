@@ -27,7 +27,7 @@ mod set;
 
 pub use circuit::QuorumCircuit;
 pub use relation::{Quorum, QuorumError, attestation_message, check_relation};
-pub use set::{AttestationSet, Member, SLOT_COUNT_MAX, SetError, SlotCount};
+pub use set::{AttestationSet, Attester, SLOT_COUNT_MAX, SetError, SlotCount};
 
 #[cfg(test)]
 mod samples;

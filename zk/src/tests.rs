@@ -15,7 +15,7 @@ use crate::field::encode_field_element;
 use crate::groth16::KeyHash;
 use crate::groth16::snarkjs;
 use crate::poseidon::{Poseidon, Purpose};
-use crate::quorum::{AttestationSet, Member, SlotCount, attestation_message};
+use crate::quorum::{AttestationSet, Attester, SlotCount, attestation_message};
 use crate::sealed_bid::{Bid, external_data_hash};
 use crate::stark::append::{Append, LogHead, Record, Sequence, append};
 use crate::stark::linkage::{ChainPoint, Header, Linkage, link};
@@ -76,7 +76,7 @@ fn golden() -> BTreeMap<String, String> {
 fn hashed_inputs() -> [(&'static str, Fr); 4] {
     let hash = |byte| Hash::new([byte; 32]);
     let genesis = GenesisHash::new(hash(1));
-    let member = Member {
+    let member = Attester {
         key: AttestationSecret::from_seed(&[1; 32]).public(),
         power: VotingPower::new(5),
     };

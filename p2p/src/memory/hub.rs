@@ -18,14 +18,14 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct Hub {
     limits: QueueLimits,
-    members: BTreeMap<PeerId, Member>,
+    members: BTreeMap<PeerId, HubPeer>,
     disconnected: BTreeSet<Pair>,
     is_shut_down: bool,
 }
 
 /// A peer that has joined.
 #[derive(Debug)]
-struct Member {
+struct HubPeer {
     inbox: Inbox,
     wake: Arc<Notify>,
 }
@@ -63,7 +63,7 @@ impl Hub {
             return Err(JoinError::Full { peer_count_max });
         }
         let others: Vec<PeerId> = self.members.keys().copied().collect();
-        let member = Member {
+        let member = HubPeer {
             inbox: Inbox::new(self.limits),
             wake: Arc::default(),
         };
@@ -158,7 +158,7 @@ impl Hub {
     }
 }
 
-impl Member {
+impl HubPeer {
     fn push(&mut self, from: PeerId, bytes: Arc<[u8]>) -> Result<(), QueueError> {
         self.inbox.push(from, bytes)?;
         self.wake.notify_one();

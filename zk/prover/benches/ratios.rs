@@ -24,7 +24,7 @@ use pyralog_prover::{CircuitKey, DevCircuit, unsafe_setup};
 use pyralog_zk::eddsa::AttestationSecret;
 use pyralog_zk::groth16::{BATCH_COUNT_MAX, Claim, KeyHash, Proof, VerifyingKey};
 use pyralog_zk::quorum::{
-    AttestationSet, Member, Quorum, QuorumCircuit, SlotCount, attestation_message,
+    AttestationSet, Attester, Quorum, QuorumCircuit, SlotCount, attestation_message,
 };
 use pyralog_zk::transfer::{Transfer, TransferCircuit};
 use rand_chacha::ChaCha8Rng;
@@ -238,7 +238,7 @@ fn quorum() -> (Quorum, QuorumCircuit) {
     );
     let secrets = (0..100).map(|seed| AttestationSecret::from_seed(&[seed; 32]));
     let secrets: Vec<AttestationSecret> = secrets.collect();
-    let member = |secret: &AttestationSecret| Member {
+    let member = |secret: &AttestationSecret| Attester {
         key: secret.public(),
         power: VotingPower::new(10),
     };

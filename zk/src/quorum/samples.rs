@@ -46,7 +46,7 @@ impl Samples {
         let message = self.field_element();
         let secrets: Vec<_> = members.iter().map(|_| self.secret()).collect();
         let all = members.iter().zip(&secrets);
-        let members_of_set = all.clone().map(|((power, _), secret)| Member {
+        let members_of_set = all.clone().map(|((power, _), secret)| Attester {
             key: secret.public(),
             power: VotingPower::new(*power),
         });

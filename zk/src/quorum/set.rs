@@ -36,7 +36,7 @@ impl SlotCount {
 
 /// Member of an attestation set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct Attester {
     /// Attestation key.
     pub key: AttestationKey,
     /// Voting power.
@@ -46,7 +46,7 @@ pub struct Member {
 /// Ordered members in a fixed number of slots, some of which may be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttestationSet {
-    members: Vec<Member>,
+    members: Vec<Attester>,
     slots: SlotCount,
 }
 
@@ -83,7 +83,7 @@ pub enum SetError {
 
 impl AttestationSet {
     /// Creates a set of these members in this order.
-    pub fn new(members: Vec<Member>, slots: SlotCount) -> Result<Self, SetError> {
+    pub fn new(members: Vec<Attester>, slots: SlotCount) -> Result<Self, SetError> {
         if members.is_empty() {
             return Err(SetError::Empty);
         }
@@ -107,7 +107,7 @@ impl AttestationSet {
     }
 
     /// Returns the members in the order of their slots.
-    pub fn members(&self) -> &[Member] {
+    pub fn members(&self) -> &[Attester] {
         &self.members
     }
 

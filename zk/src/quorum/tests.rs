@@ -128,15 +128,15 @@ fn attestation_message_depends_on_network_height_and_block() {
 #[test]
 fn commitment_depends_on_members_their_order_and_slot_count() {
     let mut samples = Samples::new(4);
-    let [one, other] = [1, 2].map(|power| Member {
+    let [one, other] = [1, 2].map(|power| Attester {
         key: samples.secret().public(),
         power: VotingPower::new(power),
     });
-    let heavier = Member {
+    let heavier = Attester {
         power: VotingPower::new(3),
         ..other
     };
-    let commitment = |slots, members: &[Member]| {
+    let commitment = |slots, members: &[Attester]| {
         let slots = SlotCount::new(slots).unwrap();
         AttestationSet::new(members.to_vec(), slots)
             .unwrap()
@@ -157,13 +157,13 @@ fn commitment_depends_on_members_their_order_and_slot_count() {
 #[test]
 fn invalid_sets_are_rejected() {
     let mut samples = Samples::new(5);
-    let mut member = |power| Member {
+    let mut member = |power| Attester {
         key: samples.secret().public(),
         power: VotingPower::new(power),
     };
     let (one, other) = (member(1), member(TOTAL_POWER_MAX.get()));
     let slots = SlotCount::new(2).unwrap();
-    let refused = |members: &[Member]| AttestationSet::new(members.to_vec(), slots).unwrap_err();
+    let refused = |members: &[Attester]| AttestationSet::new(members.to_vec(), slots).unwrap_err();
     assert_eq!(refused(&[]), SetError::Empty);
     let too_many = SetError::TooMany {
         members: 3,

@@ -210,7 +210,7 @@ fn challenge(wires: &Wires) -> Fr {
 /// both signs.
 fn forge_equation(forged: &mut ForgedConstraints) {
     let secrets = [3, 5].map(Scalar::from);
-    let member = |(secret, power): (Scalar, u64)| Member {
+    let member = |(secret, power): (Scalar, u64)| Attester {
         key: AttestationKey::new(Point::base().times(secret)).unwrap(),
         power: VotingPower::new(power),
     };

@@ -128,7 +128,7 @@ fn challenge_has_one_bit_decomposition() {
     // The owner of the secret signs the sum of the challenge and the field order.
     let secret = Scalar::from(1_234_567);
     let key = AttestationKey::new(Point::base().times(secret)).unwrap();
-    let member = Member {
+    let member = Attester {
         key,
         power: VotingPower::new(1),
     };

@@ -38,11 +38,11 @@ Examples:
 )]
 struct Args {
     #[command(subcommand)]
-    command: Command,
+    command: TestnetCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum TestnetCommand {
     /// Start a network of nodes on this machine, and leave it running
     #[command(after_help = "\
 Each node is a process with its own directory and its own address, 127.0.X.Y:
@@ -209,30 +209,30 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(command: Command) -> Result<(), String> {
+fn run(command: TestnetCommand) -> Result<(), String> {
     let done: Result<(), CommandError> = match command {
-        Command::Load(args) => return run_load(&args),
-        Command::Sim(args) => return sim::run(&args).map_err(|error| error.to_string()),
-        Command::Up(args) => net_commands::up(args),
-        Command::Status(args) => net_commands::run(net_commands::status(args)),
-        Command::Kill(args) => {
+        TestnetCommand::Load(args) => return run_load(&args),
+        TestnetCommand::Sim(args) => return sim::run(&args).map_err(|error| error.to_string()),
+        TestnetCommand::Up(args) => net_commands::up(args),
+        TestnetCommand::Status(args) => net_commands::run(net_commands::status(args)),
+        TestnetCommand::Kill(args) => {
             net_commands::run(net_commands::control_nodes(NodeAction::Kill, args))
         }
-        Command::Pause(args) => {
+        TestnetCommand::Pause(args) => {
             net_commands::run(net_commands::control_nodes(NodeAction::Pause, args))
         }
-        Command::Resume(args) => {
+        TestnetCommand::Resume(args) => {
             net_commands::run(net_commands::control_nodes(NodeAction::Resume, args))
         }
-        Command::Restart(args) => {
+        TestnetCommand::Restart(args) => {
             net_commands::run(net_commands::control_nodes(NodeAction::Restart, args))
         }
-        Command::Check(args) => net_commands::run(net_commands::check(args)),
-        Command::Upgrade(args) => net_commands::run(net_commands::upgrade(args)),
-        Command::Attack(args) => net_commands::run(net_commands::attack(args)),
-        Command::Chaos(args) => net_commands::chaos::run(args),
-        Command::Logs(args) => net_commands::run(net_commands::logs(args)),
-        Command::Down(args) => net_commands::run(net_commands::down(args)),
+        TestnetCommand::Check(args) => net_commands::run(net_commands::check(args)),
+        TestnetCommand::Upgrade(args) => net_commands::run(net_commands::upgrade(args)),
+        TestnetCommand::Attack(args) => net_commands::run(net_commands::attack(args)),
+        TestnetCommand::Chaos(args) => net_commands::chaos::run(args),
+        TestnetCommand::Logs(args) => net_commands::run(net_commands::logs(args)),
+        TestnetCommand::Down(args) => net_commands::run(net_commands::down(args)),
     };
     done.map_err(|error| error.to_string())
 }

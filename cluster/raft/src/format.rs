@@ -12,7 +12,7 @@ use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use pyralog_primitives::codec::{BoundError, List};
 
 use crate::types::{
-    ADDRESS_BYTES_MAX, COMMAND_BYTES_MAX, Command, Entry, LogId, Member, MemberId, Membership,
+    ADDRESS_BYTES_MAX, COMMAND_BYTES_MAX, CommandBytes, Entry, LogId, Member, MemberId, Membership,
     Payload, Vote,
 };
 
@@ -87,13 +87,13 @@ impl From<VoteFormat> for Vote {
     }
 }
 
-impl BorshSerialize for Command {
+impl BorshSerialize for CommandBytes {
     fn serialize<W: Write>(&self, writer: &mut W) -> io::Result<()> {
         self.0.as_ref().serialize(writer)
     }
 }
 
-impl BorshDeserialize for Command {
+impl BorshDeserialize for CommandBytes {
     fn deserialize_reader<R: Read>(reader: &mut R) -> io::Result<Self> {
         let length = u32::deserialize_reader(reader)? as usize;
         if length > COMMAND_BYTES_MAX {
@@ -140,7 +140,7 @@ impl BorshDeserialize for MembershipFormat {
 pub(crate) enum PayloadFormat {
     /// First entry of a leader.
     Blank,
-    Command(Command),
+    Command(CommandBytes),
     Membership(MembershipFormat),
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::applier::Applier;
 use crate::error::ProposeError;
 use crate::message::APPEND_COUNT_MAX;
-use crate::types::{Command, Types};
+use crate::types::{CommandBytes, Types};
 
 /// Maximum time that a batch waits for the previous one. Too low: small batches on a busy machine. Too high: over slow
 /// links, a command takes two round trips.
@@ -25,7 +25,7 @@ const BATCH_DELAY_MAX: Duration = Duration::from_millis(10);
 
 /// Queued command.
 struct Proposal<Rt: AsyncRuntime> {
-    command: Command,
+    command: CommandBytes,
     /// Term in which this member must be the leader, if any.
     term: Option<u64>,
     responder: OneshotResponder<Types<Rt>, ClientWriteResult<Types<Rt>>>,
@@ -53,7 +53,7 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
         let (responder, response) = OneshotResponder::new_pair();
         let (caller, _waiting) = oneshot::channel();
         let proposal = Proposal {
-            command: Command(command),
+            command: CommandBytes(command),
             term,
             responder,
             caller,

@@ -115,15 +115,15 @@ impl BorshDeserialize for Member {
 
 /// Command of the layer above, which this crate does not interpret. Clones share the bytes.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Command(pub(crate) Bytes);
+pub(crate) struct CommandBytes(pub(crate) Bytes);
 
-impl fmt::Debug for Command {
+impl fmt::Debug for CommandBytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
     }
 }
 
-impl fmt::Display for Command {
+impl fmt::Display for CommandBytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
@@ -131,7 +131,7 @@ impl fmt::Display for Command {
 
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId<u64>>;
 pub(crate) type Vote = impls::Vote<LeaderId<u64, MemberId>>;
-pub(crate) type Payload = EntryPayload<Command, MemberId, Member>;
+pub(crate) type Payload = EntryPayload<CommandBytes, MemberId, Member>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId<u64>, Payload>;
 pub(crate) type Membership = openraft::Membership<MemberId, Member>;
 pub(crate) type StoredMembership =
@@ -141,7 +141,7 @@ pub(crate) type StoredMembership =
 pub(crate) struct Types<Rt>(PhantomData<fn() -> Rt>);
 
 impl<Rt: AsyncRuntime> RaftTypeConfig for Types<Rt> {
-    type D = Command;
+    type D = CommandBytes;
     type R = Vec<u8>;
     type NodeId = MemberId;
     type Node = Member;

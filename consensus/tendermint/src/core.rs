@@ -18,7 +18,7 @@ const QUEUE_CAPACITY: usize = 1;
 
 /// A command for the core.
 #[derive(Debug)]
-pub(crate) enum Command {
+pub(crate) enum CoreCommand {
     /// Process an input.
     Input(Box<Input<Context>>),
     /// Start a replay: the following inputs were logged before a restart. These are the
@@ -41,7 +41,7 @@ pub(crate) enum CoreOutput {
 
 /// Input of the coroutine.
 enum CoreInput {
-    Command(Command),
+    Command(CoreCommand),
     Resume(Box<Resume<Context>>),
 }
 
@@ -84,13 +84,13 @@ impl Core {
             QUEUE_CAPACITY,
         );
         let mut coroutine = Gen::new_boxed(|co| run(co, state));
-        let first = coroutine.resume_with(CoreInput::Command(Command::EndReplay));
+        let first = coroutine.resume_with(CoreInput::Command(CoreCommand::EndReplay));
         debug_assert!(matches!(first, GeneratorState::Yielded(CoreOutput::Ready)));
         Self { coroutine }
     }
 
     /// Runs a command. The core must be ready.
-    pub(crate) fn run_command(&mut self, command: Command) -> CoreOutput {
+    pub(crate) fn run_command(&mut self, command: CoreCommand) -> CoreOutput {
         self.resume_coroutine(CoreInput::Command(command))
     }
 
@@ -111,15 +111,15 @@ async fn run(co: Co<CoreOutput, CoreInput>, mut state: State<Context>) {
     let mut said = CoreOutput::Ready;
     loop {
         said = match co.yield_(said).await {
-            CoreInput::Command(Command::BeginReplay(inputs)) => {
+            CoreInput::Command(CoreCommand::BeginReplay(inputs)) => {
                 state.index_wal_entries(inputs.iter());
                 CoreOutput::Ready
             }
-            CoreInput::Command(Command::EndReplay) => {
+            CoreInput::Command(CoreCommand::EndReplay) => {
                 state.reset_entries_index();
                 CoreOutput::Ready
             }
-            CoreInput::Command(Command::Input(input)) => handle(&co, &mut state, *input).await,
+            CoreInput::Command(CoreCommand::Input(input)) => handle(&co, &mut state, *input).await,
             // A result without a pending request is ignored.
             CoreInput::Resume(_) => CoreOutput::Ready,
         };

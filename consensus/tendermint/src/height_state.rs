@@ -22,7 +22,7 @@ use crate::admission::Admission;
 use crate::checks::Checks;
 use crate::context::{self, Context};
 use crate::convert;
-use crate::core::{Command, Core, CoreOutput};
+use crate::core::{Core, CoreCommand, CoreOutput};
 use crate::own_block::OwnBlock;
 use crate::replay::{self, ReplayLog};
 use crate::settings::Settings;
@@ -48,7 +48,7 @@ pub(crate) struct HeightState {
     core: Option<Core>,
     pub(crate) admission: Admission,
     /// Commands for the core, queued until it is ready.
-    queued_commands: VecDeque<Command>,
+    queued_commands: VecDeque<CoreCommand>,
     /// The statement whose signature is pending, with its representation in the core.
     pending_signature: Option<(Statement, UnsignedMessage)>,
     pub(crate) intents: BTreeMap<Position, Statement>,
@@ -132,12 +132,12 @@ impl HeightState {
             self.admission.try_admit(message, message.round());
         }
         let inputs = std::iter::once(begin).chain(remembered.inputs.iter().cloned());
-        let inputs = inputs.map(|input| Command::Input(Box::new(input)));
+        let inputs = inputs.map(|input| CoreCommand::Input(Box::new(input)));
         let indexed = remembered.without_prevotes_of(self.own_address);
         self.queued_commands
-            .push_back(Command::BeginReplay(indexed));
+            .push_back(CoreCommand::BeginReplay(indexed));
         self.queued_commands.extend(inputs);
-        self.queued_commands.push_back(Command::EndReplay);
+        self.queued_commands.push_back(CoreCommand::EndReplay);
         self.replay_log = Some(remembered);
         self.run_queued_commands(effects);
     }
@@ -176,7 +176,7 @@ impl HeightState {
     }
 
     /// Passes a command to the core, now or when it is ready.
-    fn send_command(&mut self, command: Command, effects: &mut Vec<Effect>) {
+    fn send_command(&mut self, command: CoreCommand, effects: &mut Vec<Effect>) {
         if self.pending_signature.is_none() {
             self.run_command(command, effects);
         } else {
@@ -186,8 +186,8 @@ impl HeightState {
 
     /// Reports whether the queue has space for a message.
     fn has_capacity_for(&self, message: &Message) -> bool {
-        let is_certificate = |command: &&Command| match command {
-            Command::Input(input) => matches!(
+        let is_certificate = |command: &&CoreCommand| match command {
+            CoreCommand::Input(input) => matches!(
                 **input,
                 Input::PolkaCertificate(_) | Input::RoundCertificate(_)
             ),
@@ -215,11 +215,11 @@ impl HeightState {
     }
 
     pub(crate) fn send_input(&mut self, input: Input<Context>, effects: &mut Vec<Effect>) {
-        self.send_command(Command::Input(Box::new(input)), effects);
+        self.send_command(CoreCommand::Input(Box::new(input)), effects);
     }
 
-    fn run_command(&mut self, command: Command, effects: &mut Vec<Effect>) {
-        let is_end_of_replay = matches!(command, Command::EndReplay);
+    fn run_command(&mut self, command: CoreCommand, effects: &mut Vec<Effect>) {
+        let is_end_of_replay = matches!(command, CoreCommand::EndReplay);
         let Some(core) = &mut self.core else {
             return;
         };

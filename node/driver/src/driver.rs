@@ -26,7 +26,7 @@ use self::startup_sync::StartupSync;
 use crate::candidates::Candidates;
 use crate::discarded_rounds::DiscardedRounds;
 use crate::error::{Halt, Violation, Warning};
-use crate::events::{Command, Event, HeightContext, Recipients, Settings};
+use crate::events::{DriverCommand, Event, HeightContext, Recipients, Settings};
 use crate::logs::ConsensusLogs;
 use crate::message::NetworkMessage;
 use crate::peers::PeerBudgets;
@@ -99,7 +99,7 @@ pub struct Driver<E, S, D> {
     deferred_events: Vec<Event>,
     inputs: VecDeque<Input>,
     effects: VecDeque<Effect>,
-    commands: Vec<Command>,
+    commands: Vec<DriverCommand>,
 }
 
 /// Stage of a height.
@@ -146,7 +146,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         (engine, mut signer, logs): (E, Option<S>, ConsensusLogs<D>),
         next: HeightContext,
         now: Now,
-    ) -> Result<(Self, Vec<Command>), Halt> {
+    ) -> Result<(Self, Vec<DriverCommand>), Halt> {
         // The host checks the blocks that are durable.
         if let Some(rounds @ DiscardedRounds { height, .. }) = settings.discarded_rounds
             && logs
@@ -218,7 +218,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         &mut self,
         now: Now,
         events: impl IntoIterator<Item = Event>,
-    ) -> Result<Vec<Command>, Halt> {
+    ) -> Result<Vec<DriverCommand>, Halt> {
         self.now = now;
         self.deferred_events.extend(events);
         // Effects of the previous call come before new events.
@@ -422,7 +422,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     fn send(&mut self, to: Recipients, message: impl Into<NetworkMessage>) {
         if self.settings.has_peers {
             let message = message.into();
-            self.commands.push(Command::Send { to, message });
+            self.commands.push(DriverCommand::Send { to, message });
         }
     }
 
@@ -432,11 +432,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     }
 
     fn report(&mut self, peer: PeerId, violation: Violation) {
-        self.commands.push(Command::Report { peer, violation });
+        self.commands
+            .push(DriverCommand::Report { peer, violation });
     }
 
     fn warn(&mut self, warning: Warning) {
-        self.commands.push(Command::Warn(warning));
+        self.commands.push(DriverCommand::Warn(warning));
     }
 }
 

@@ -90,29 +90,29 @@ pub enum Event {
     },
     /// Transactions are pending.
     TransactionPending,
-    /// Response to [`Command::Build`]: the block was built and executed.
+    /// Response to [`DriverCommand::Build`]: the block was built and executed.
     Built(Arc<Block>),
-    /// Response to [`Command::Check`]: the block was executed.
+    /// Response to [`DriverCommand::Check`]: the block was executed.
     Checked {
         /// The block.
         block: BlockId,
         /// Result of the execution.
         is_valid: bool,
     },
-    /// Response to [`Command::BuildUnsealed`].
+    /// Response to [`DriverCommand::BuildUnsealed`].
     ///
     /// `None` means that it is too early for a block.
     BuiltUnsealed(Option<Arc<Block>>),
     /// A miner has found the nonce of a block.
     Mined(Arc<Block>),
-    /// Response to [`Command::CheckBranch`].
+    /// Response to [`DriverCommand::CheckBranch`].
     BranchChecked {
         /// The last block of the branch.
         block: BlockId,
         /// Result of the execution; `None` if the ledger could not execute the block.
         is_valid: Option<bool>,
     },
-    /// Response to [`Command::Finalize`]: the block is final.
+    /// Response to [`DriverCommand::Finalize`]: the block is final.
     Finalized {
         /// Input of the next height.
         next: Box<HeightContext>,
@@ -121,16 +121,16 @@ pub enum Event {
     },
     /// Blocks up to this height are durable.
     Durable(Height),
-    /// Response to [`Command::Verify`].
+    /// Response to [`DriverCommand::Verify`].
     Verified(VerifiedResponse),
-    /// Response to [`Command::Serve`]: final blocks were sent to a peer.
+    /// Response to [`DriverCommand::Serve`]: final blocks were sent to a peer.
     Served {
         /// The peer.
         to: PeerId,
         /// Length of the response.
         bytes: ByteCount,
     },
-    /// Response to [`Command::ResolveShortIds`].
+    /// Response to [`DriverCommand::ResolveShortIds`].
     ShortIdsResolved {
         /// Peer that sent the block.
         from: PeerId,
@@ -139,7 +139,7 @@ pub enum Event {
         /// The full ids, in order; `None` if the mempool lacks the transaction.
         ids: Vec<Option<SignedTransactionId>>,
     },
-    /// Response to [`Command::SearchMempool`].
+    /// Response to [`DriverCommand::SearchMempool`].
     MempoolSearched {
         /// The block.
         block: BlockId,
@@ -160,7 +160,7 @@ pub struct FoundTransaction {
 /// A command for the host. The host may carry it out asynchronously, but must keep the
 /// order of commands of the same kind.
 #[derive(Clone, Debug)]
-pub enum Command {
+pub enum DriverCommand {
     /// Sends a message on its channel.
     Send {
         /// The receivers.
@@ -176,12 +176,12 @@ pub enum Command {
         is_empty: bool,
     },
     /// Adds the precommit of this validator to the certificate that its next block includes. It must keep its order
-    /// with [`Command::Build`].
+    /// with [`DriverCommand::Build`].
     AddOwnVote(Vote),
     /// Executes a block. The host responds with [`Event::Checked`].
     Check(FullBlock),
     /// Builds a block that needs a seal. The host responds with [`Event::BuiltUnsealed`]. This command and the
-    /// next must keep their order with [`Command::Finalize`].
+    /// next must keep their order with [`DriverCommand::Finalize`].
     BuildUnsealed {
         /// Parent, timestamp and seal.
         draft: Draft,

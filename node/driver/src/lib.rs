@@ -3,7 +3,7 @@
 //!
 //! The driver carries out the effects of the engine in order, and contains no rules of
 //! the chain. It has no clock, threads or network access: the host passes it
-//! [events](Event) and carries out the [commands](Command) that it returns. The driver
+//! [events](Event) and carries out the [commands](DriverCommand) that it returns. The driver
 //! itself writes only the logs and the signing guard, each on a
 //! [`Disk`](pyralog_safety::disk::Disk). So if a message requires a durable record, the record is
 //! durable before the driver returns the command to send the message.
@@ -62,7 +62,7 @@ pub use any_engine::AnyEngine;
 pub use discarded_rounds::{DiscardedRounds, DiscardedRoundsError};
 pub use driver::{Driver, EngineSwitch, NON_DURABLE_COUNT_MAX, STATUS_INTERVAL, STATUS_TIMEOUT};
 pub use error::{Halt, Violation, Warning};
-pub use events::{Command, Event, FoundTransaction, HeightContext, Recipients, Settings};
+pub use events::{DriverCommand, Event, FoundTransaction, HeightContext, Recipients, Settings};
 pub use executor::{
     BlockTemplate, BuildError, Executor, FinalizeError, FinalizedBlock, ValidationResult,
 };

@@ -9,7 +9,7 @@ use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 use tokio::sync::watch;
 use tokio::task::unconstrained;
 
-use crate::files::{Change, Command, FileName, ReplicatedFiles, Reply};
+use crate::files::{Change, FileCommand, FileName, ReplicatedFiles, Reply};
 
 /// Files as one validator process has opened them.
 pub(crate) struct Session {
@@ -23,7 +23,7 @@ pub(crate) struct Session {
 
 impl Session {
     /// Replicates a command. Returns an error if this process may not write any more.
-    pub(crate) async fn propose(&self, command: &Command) -> Result<(), String> {
+    pub(crate) async fn propose(&self, command: &FileCommand) -> Result<(), String> {
         let command = borsh::to_vec(command).expect("writing to memory cannot fail");
         let mut leads = self.leads.clone();
         let replied = tokio::select! {
@@ -86,7 +86,7 @@ impl ReplicatedDisk {
         if self.changes.is_empty() {
             return Ok(());
         }
-        let command = Command::Write {
+        let command = FileCommand::Write {
             owner: self.session.owner,
             file: self.file,
             changes: std::mem::take(&mut self.changes),

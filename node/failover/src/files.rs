@@ -30,7 +30,7 @@ pub(crate) enum FileName {
 
 /// Command of a validator process.
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) enum Command {
+pub(crate) enum FileCommand {
     /// The process with this random id takes over the files.
     Open(u64),
     /// Changes a file, unless another process has taken over.
@@ -79,12 +79,12 @@ impl Content {
 
     fn apply(&mut self, command: &[u8]) -> Reply {
         match borsh::from_slice(command) {
-            Ok(Command::Open(owner)) => {
+            Ok(FileCommand::Open(owner)) => {
                 self.owner = Some(owner);
                 Reply::Done
             }
-            Ok(Command::Write { owner, .. }) if self.owner != Some(owner) => Reply::OtherOwner,
-            Ok(Command::Write { file, changes, .. }) => self.write(file, changes),
+            Ok(FileCommand::Write { owner, .. }) if self.owner != Some(owner) => Reply::OtherOwner,
+            Ok(FileCommand::Write { file, changes, .. }) => self.write(file, changes),
             Err(_) => Reply::Invalid,
         }
     }
@@ -260,7 +260,7 @@ mod tests {
 
     fn write(owner: u64, changes: Vec<Change>) -> Vec<u8> {
         let file = FileName::Guard;
-        let command = Command::Write {
+        let command = FileCommand::Write {
             owner,
             file,
             changes,
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn only_the_last_process_that_opened_the_files_writes() {
         let mut content = Content::default();
-        let open = |owner| borsh::to_vec(&Command::Open(owner)).unwrap();
+        let open = |owner| borsh::to_vec(&FileCommand::Open(owner)).unwrap();
         assert_eq!(content.apply(&write(1, Vec::new())), Reply::OtherOwner);
         assert_eq!(content.apply(&open(1)), Reply::Done);
         let first = write(1, vec![Change::Replace(vec![1, 2, 3])]);

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::disk::{ReplicatedDisk, Session};
-use crate::files::{Command, FileName, ReplicatedFiles};
+use crate::files::{FileCommand, FileName, ReplicatedFiles};
 
 /// File with the replicated files, in the directory of the member.
 const FILES: &str = "consensus";
@@ -123,7 +123,7 @@ impl ValidatorMember {
             leads: self.leads.clone(),
         });
         // Its reply means that this member has applied everything before.
-        let opened = session.propose(&Command::Open(session.owner)).await;
+        let opened = session.propose(&FileCommand::Open(session.owner)).await;
         opened.map_err(FailoverError::Rejected)?;
         let disk = |file| ReplicatedDisk::new(&session, file);
         Ok(ConsensusDisks {

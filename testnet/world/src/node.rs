@@ -6,7 +6,7 @@ use std::sync::Arc;
 use pyralog_chain::InvalidTransaction;
 use pyralog_consensus::{Engine, Message, Tick};
 use pyralog_driver::{
-    Command, ConsensusLogs, Driver, Event, Executor, LocalSigner, Now, Salt, Settings,
+    ConsensusLogs, Driver, DriverCommand, Event, Executor, LocalSigner, Now, Salt, Settings,
 };
 use pyralog_genesis::Genesis;
 use pyralog_p2p::PeerId;
@@ -147,7 +147,7 @@ impl<E: Engine> Node<E> {
         genesis: &Genesis,
         engine: E,
         now: Micros,
-    ) -> Result<Vec<Command>, String> {
+    ) -> Result<Vec<DriverCommand>, String> {
         let [even, odd, guard, attestations] = self.disks.clone();
         let hash = genesis.hash();
         let logs =
@@ -211,7 +211,7 @@ impl<E: Engine> Node<E> {
         &mut self,
         event: Option<Event>,
         now: Micros,
-    ) -> Result<Vec<Command>, String> {
+    ) -> Result<Vec<DriverCommand>, String> {
         let time = self.time(now);
         let Some(running) = &mut self.running else {
             return Ok(Vec::new());

@@ -8,8 +8,8 @@ use std::ops::AddAssign;
 use pyralog_chain::Application;
 use pyralog_consensus::Engine;
 use pyralog_driver::{
-    BlockMessage, BlockTemplate, Command, Event, FoundTransaction, HeightContext, NetworkMessage,
-    Recipients, Warning,
+    BlockMessage, BlockTemplate, DriverCommand, Event, FoundTransaction, HeightContext,
+    NetworkMessage, Recipients, Warning,
 };
 use pyralog_genesis::{ConsensusKind, Genesis};
 use pyralog_p2p::PeerId;
@@ -499,7 +499,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
     fn execute_all(
         &mut self,
         who: usize,
-        commands: Vec<Command>,
+        commands: Vec<DriverCommand>,
     ) -> Result<(), InvariantViolation> {
         for command in commands {
             self.execute(who, command)?;
@@ -518,36 +518,36 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         Ok(())
     }
 
-    fn execute(&mut self, who: usize, command: Command) -> Result<(), InvariantViolation> {
+    fn execute(&mut self, who: usize, command: DriverCommand) -> Result<(), InvariantViolation> {
         let surprise = |what: String| InvariantViolation::UnexpectedEvent { node: who, what };
         let Some(running) = &mut self.nodes[who].running else {
             return Ok(());
         };
         match command {
-            Command::Send { to, message } => self.send(who, to, &message)?,
-            Command::Build { evidence, is_empty } => self.build(who, evidence, is_empty)?,
-            Command::Check(body) => {
+            DriverCommand::Send { to, message } => self.send(who, to, &message)?,
+            DriverCommand::Build { evidence, is_empty } => self.build(who, evidence, is_empty)?,
+            DriverCommand::Check(body) => {
                 let block = body.block.id();
                 let checked = running.executor.validate(&body);
                 let checked = checked.map_err(|error| surprise(error.to_string()))?;
                 let is_valid = checked.is_ok();
                 self.schedule_after(who, LEDGER_SPAN, Event::Checked { block, is_valid });
             }
-            Command::BuildUnsealed { draft, evidence } => {
+            DriverCommand::BuildUnsealed { draft, evidence } => {
                 self.build_unsealed(who, &draft, evidence)?;
             }
-            Command::CheckBranch { ancestors, body } => {
+            DriverCommand::CheckBranch { ancestors, body } => {
                 self.check_branch(who, &ancestors, &body)?;
             }
-            Command::Mine(block) => running.mining = block,
-            Command::PublishBranch(_) => {}
-            Command::AddOwnVote(vote) => running.executor.add_vote(vote),
-            Command::ServeHeaders { to, from } => {
+            DriverCommand::Mine(block) => running.mining = block,
+            DriverCommand::PublishBranch(_) => {}
+            DriverCommand::AddOwnVote(vote) => running.executor.add_vote(vote),
+            DriverCommand::ServeHeaders { to, from } => {
                 let headers =
                     pyralog_forks::Message::Headers(self.nodes[who].store.serve_headers(from));
                 self.send(who, Recipients::Peer(to), &headers.into())?;
             }
-            Command::Finalize { body, certificate } => {
+            DriverCommand::Finalize { body, certificate } => {
                 let finalized = running.executor.finalize(&body, certificate);
                 let finalized = finalized.map_err(|error| surprise(error.to_string()))?;
                 let tip = running.executor.ledger().info().clone();
@@ -559,7 +559,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 running.pending.push_back(Pending { batch, tip });
                 self.schedule_commit(who, finalized.next);
             }
-            Command::ResolveShortIds { from, block, ids } => {
+            DriverCommand::ResolveShortIds { from, block, ids } => {
                 let ids = ids
                     .into_iter()
                     .map(|id| running.pool.resolve_short_id(id))
@@ -570,7 +570,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                     Event::ShortIdsResolved { from, block, ids },
                 );
             }
-            Command::SearchMempool {
+            DriverCommand::SearchMempool {
                 block,
                 transactions,
             } => {
@@ -589,10 +589,10 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 };
                 self.schedule_after(who, LEDGER_SPAN, event);
             }
-            Command::Verify(response) => {
+            DriverCommand::Verify(response) => {
                 self.schedule_after(who, LEDGER_SPAN, Event::Verified(response.verify()));
             }
-            Command::Serve {
+            DriverCommand::Serve {
                 to,
                 request,
                 from,
@@ -602,13 +602,14 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.outcome.served += 1;
                 self.send(who, Recipients::Peer(to), &blocks.respond(request).into())?;
             }
-            Command::Report { peer, .. } if self.is_faulty(peer.get().address()) => {}
+            DriverCommand::Report { peer, .. } if self.is_faulty(peer.get().address()) => {}
             // The faulty node replays the requests of others, and then mistakes the responses for those to its own.
-            Command::Report { .. } if self.is_faulty(self.nodes[who].peer().get().address()) => {}
-            Command::Report { peer, violation } => {
+            DriverCommand::Report { .. }
+                if self.is_faulty(self.nodes[who].peer().get().address()) => {}
+            DriverCommand::Report { peer, violation } => {
                 return Err(surprise(format!("it reported peer {peer}: {violation}")));
             }
-            Command::Warn(warning) => self.on_warning(who, &warning).map_err(surprise)?,
+            DriverCommand::Warn(warning) => self.on_warning(who, &warning).map_err(surprise)?,
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use super::*;
 use crate::applier::Applier;
 use crate::format::LogPosition;
 use crate::simulation::machine::ListMachine;
-use crate::types::{Command, Member, Types};
+use crate::types::{CommandBytes, Member, Types};
 
 type NodeTypes = Types<TokioRuntime>;
 
@@ -28,7 +28,7 @@ impl Default for Member {
 }
 
 pub(super) fn entry(term: u64, index: u64, length: usize) -> Entry {
-    let command = Command(vec![7; length].into());
+    let command = CommandBytes(vec![7; length].into());
     Entry {
         log_id: LogPosition { term, index }.into(),
         payload: openraft::EntryPayload::Normal(command),

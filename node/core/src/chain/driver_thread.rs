@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pyralog_consensus::Engine;
-use pyralog_driver::{Command, Driver, Event, NetworkMessage, Now, Recipients, Signer};
+use pyralog_driver::{Driver, DriverCommand, Event, NetworkMessage, Now, Recipients, Signer};
 use pyralog_p2p::{Channel, Network};
 use pyralog_primitives::block::Block;
 use pyralog_safety::disk::Disk;
@@ -39,7 +39,7 @@ const IDLE_DELAY: Duration = Duration::from_millis(2);
 pub(crate) struct DriverThread<E, S, D, N> {
     pub(crate) driver: Driver<E, S, D>,
     /// Commands that the driver returned at its start.
-    pub(crate) startup_commands: Vec<Command>,
+    pub(crate) startup_commands: Vec<DriverCommand>,
     /// `None` for a node without peers.
     pub(crate) network: Option<Channels<N>>,
     pub(super) proposal_delay: ProposalDelay,
@@ -167,30 +167,30 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
         }
     }
 
-    async fn execute_commands(&mut self, commands: Vec<Command>) {
+    async fn execute_commands(&mut self, commands: Vec<DriverCommand>) {
         for command in commands {
             match command {
-                Command::Send { to, message } => self.send(to, &message),
-                Command::Build { evidence, is_empty } => {
+                DriverCommand::Send { to, message } => self.send(to, &message),
+                DriverCommand::Build { evidence, is_empty } => {
                     let request = BuildRequest { evidence, is_empty };
                     self.proposal_delay.on_request(request);
                     self.build_if_due().await;
                 }
-                Command::Check(body) => self.submit_work(ExecutionTask::Check(body)).await,
-                Command::Finalize { body, certificate } => {
+                DriverCommand::Check(body) => self.submit_work(ExecutionTask::Check(body)).await,
+                DriverCommand::Finalize { body, certificate } => {
                     let count = body.block.transactions.len();
                     self.proposal_delay.on_decided(count, Instant::now());
                     self.submit_work(ExecutionTask::Finalize { body, certificate })
                         .await;
                 }
-                Command::ResolveShortIds { from, block, ids } => {
+                DriverCommand::ResolveShortIds { from, block, ids } => {
                     let pool = self.pool.clone();
                     self.spawn_event(async move {
                         let ids = pool.resolve_short_ids(ids).await;
                         Event::ShortIdsResolved { from, block, ids }
                     });
                 }
-                Command::SearchMempool {
+                DriverCommand::SearchMempool {
                     block,
                     transactions,
                 } => {
@@ -203,7 +203,7 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                         }
                     });
                 }
-                Command::Serve {
+                DriverCommand::Serve {
                     to,
                     request,
                     from,
@@ -213,39 +213,41 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                     from,
                     content: Content::Blocks { request, count },
                 }),
-                Command::ServeHeaders { to, from } => self.block_server.on_request(BlockRequest {
-                    peer: to,
-                    from,
-                    content: Content::Headers,
-                }),
-                Command::BuildUnsealed { draft, evidence } => {
+                DriverCommand::ServeHeaders { to, from } => {
+                    self.block_server.on_request(BlockRequest {
+                        peer: to,
+                        from,
+                        content: Content::Headers,
+                    })
+                }
+                DriverCommand::BuildUnsealed { draft, evidence } => {
                     self.submit_work(ExecutionTask::BuildUnsealed { draft, evidence })
                         .await;
                 }
-                Command::CheckBranch { ancestors, body } => {
+                DriverCommand::CheckBranch { ancestors, body } => {
                     self.submit_work(ExecutionTask::CheckBranch { ancestors, body })
                         .await;
                 }
-                Command::Mine(block) => {
+                DriverCommand::Mine(block) => {
                     if let Some(miner) = &self.miner {
                         miner.set_block(block);
                     }
                 }
-                Command::PublishBranch(blocks) => {
+                DriverCommand::PublishBranch(blocks) => {
                     self.submit_work(ExecutionTask::FollowHead(blocks.clone()))
                         .await;
                     self.feed.publish_branch(blocks);
                 }
-                Command::AddOwnVote(vote) => {
+                DriverCommand::AddOwnVote(vote) => {
                     self.submit_work(ExecutionTask::AddOwnVote(vote)).await;
                 }
-                Command::Verify(response) => self.verifier.verify(response),
-                Command::Report { peer, violation } => {
+                DriverCommand::Verify(response) => self.verifier.verify(response),
+                DriverCommand::Report { peer, violation } => {
                     if let Some(network) = &self.network {
                         network.report(peer, &violation.to_string());
                     }
                 }
-                Command::Warn(warning) => tracing::error!("{warning}"),
+                DriverCommand::Warn(warning) => tracing::error!("{warning}"),
             }
         }
     }

@@ -24,7 +24,7 @@ use pyralog_safety::disk::Disk;
 use super::{Driver, Stage};
 use crate::candidates::{AddOutcome, BodyState, Candidate, Check, Fetch, Validity};
 use crate::error::{Halt, Violation};
-use crate::events::{Command, Recipients};
+use crate::events::{DriverCommand, Recipients};
 use crate::logs::Entry;
 use crate::message::{BlockMessage, CompactBlock, TRANSACTIONS_RESPONSE_BYTES_MAX};
 use crate::signer::Signer;
@@ -142,7 +142,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.candidates
                     .get_or_create_needed(block, self.current.height)
                     .validity = Validity::Executing;
-                self.commands.push(Command::Check(body));
+                self.commands.push(DriverCommand::Check(body));
             }
             Validity::Executing => {}
             Validity::Known(true) => self.complete_check(block, Verdict::Valid),
@@ -218,7 +218,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.log_body(block)?;
         self.last_final_block = Some(block);
         self.pending_certificate = Some(certificate.clone());
-        self.commands.push(Command::Finalize { body, certificate });
+        self.commands
+            .push(DriverCommand::Finalize { body, certificate });
         Ok(())
     }
 
@@ -374,7 +375,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             let added = self.candidates.add_from_mempool(&block, Vec::new());
             return self.on_content_added(block, &added);
         }
-        self.commands.push(Command::SearchMempool {
+        self.commands.push(DriverCommand::SearchMempool {
             block,
             transactions,
         });

@@ -13,7 +13,7 @@ use pyralog_safety::wal::WalError;
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Warning};
-use crate::events::{Command, Recipients};
+use crate::events::{DriverCommand, Recipients};
 use crate::logs::Entry;
 use crate::message::{BlockMessage, CompactBlock};
 use crate::signer::{SignError, Signer};
@@ -96,7 +96,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     fn build(&mut self) {
         let evidence = self.evidence.values().copied().collect();
         let is_empty = self.logs.is_half_full();
-        self.commands.push(Command::Build { evidence, is_empty });
+        self.commands
+            .push(DriverCommand::Build { evidence, is_empty });
     }
 
     /// Completes the certificate of the parent with the precommit of this validator, which came after the quorum or is
@@ -149,7 +150,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         };
         // No log has the intent.
         signer.sync().map_err(Halt::Signer)?;
-        self.commands.push(Command::AddOwnVote(Vote {
+        self.commands.push(DriverCommand::AddOwnVote(Vote {
             kind,
             height,
             round,

@@ -21,7 +21,7 @@ use pyralog_safety::wal::WalError;
 use super::sync::SERVED_BYTES_MIN;
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Violation, Warning};
-use crate::events::{Command, Recipients};
+use crate::events::{DriverCommand, Recipients};
 use crate::logs::Entry;
 use crate::signer::Signer;
 
@@ -67,7 +67,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if forks.warned_height != Some(height) && forks.engine.needs_checkpoint(self.now) {
             forks.warned_height = Some(height);
             self.commands
-                .push(Command::Warn(Warning::UnwitnessedFallback { height }));
+                .push(DriverCommand::Warn(Warning::UnwitnessedFallback { height }));
         }
         match forks
             .engine
@@ -127,8 +127,10 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
 
     pub(super) fn stop_forks(&mut self) {
         if self.forks.take().is_some() {
-            self.commands
-                .extend([Command::Mine(None), Command::PublishBranch(Vec::new())]);
+            self.commands.extend([
+                DriverCommand::Mine(None),
+                DriverCommand::PublishBranch(Vec::new()),
+            ]);
         }
     }
 
@@ -225,7 +227,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
         }
         self.stage = Stage::Finalizing;
-        self.commands.push(Command::Finalize { body, certificate });
+        self.commands
+            .push(DriverCommand::Finalize { body, certificate });
         self.apply_fork_effects(effects)
     }
 
@@ -244,7 +247,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         };
         if block.header.seal.is_work() {
             self.commands
-                .extend(is_mining.then_some(Command::Mine(Some(block))));
+                .extend(is_mining.then_some(DriverCommand::Mine(Some(block))));
         } else if let Some(signer) = &mut self.signer
             && let Some(signature) = signer.sign_slot(&block.header).map_err(Halt::Signer)?
         {
@@ -275,7 +278,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         {
             if published_head.replace(engine.head()) != Some(engine.head()) {
                 let branch = recent.iter().cloned().chain(engine.branch());
-                self.commands.push(Command::PublishBranch(branch.collect()));
+                self.commands
+                    .push(DriverCommand::PublishBranch(branch.collect()));
             }
             self.timers
                 .insert(TimerKind::Forks, engine.next_wake(self.now));
@@ -300,7 +304,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             Effect::ServeHeaders(to, from) => {
                 self.peers
                     .charge_response(to, SERVED_BYTES_MIN, self.now.tick);
-                self.commands.push(Command::ServeHeaders { to, from });
+                self.commands.push(DriverCommand::ServeHeaders { to, from });
             }
             Effect::Check { ancestors, block } => {
                 let is_own = self
@@ -312,7 +316,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 } else {
                     FullBlock::unverified(block)
                 };
-                self.commands.push(Command::CheckBranch { ancestors, body });
+                self.commands
+                    .push(DriverCommand::CheckBranch { ancestors, body });
             }
             Effect::Build(draft) => self.build_unsealed(draft),
             Effect::StopMining => {
@@ -320,7 +325,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                     forks.is_mining = false;
                     forks.next_draft.take_if(|draft| draft.seal.is_work());
                 }
-                self.commands.push(Command::Mine(None));
+                self.commands.push(DriverCommand::Mine(None));
             }
             Effect::Persist(record) => self.persist_fork_record(&record)?,
             Effect::Attest(link) => self.attest(link)?,
@@ -340,7 +345,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         } else {
             let evidence = self.evidence.values().copied().collect();
             self.commands
-                .push(Command::BuildUnsealed { draft, evidence });
+                .push(DriverCommand::BuildUnsealed { draft, evidence });
         }
     }
 

@@ -26,7 +26,7 @@ use super::Driver;
 use super::blocks::REQUEST_TRANSACTION_COUNT_MAX;
 use crate::candidates::BodyState;
 use crate::error::Halt;
-use crate::events::{Command, Recipients};
+use crate::events::{DriverCommand, Recipients};
 use crate::message::{BlockMessage, CompactBlock};
 use crate::signer::Signer;
 
@@ -77,7 +77,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         self.record_holder(block, height, from);
         let ids = compact.transactions.to_vec();
         self.commands
-            .push(Command::ResolveShortIds { from, block, ids });
+            .push(DriverCommand::ResolveShortIds { from, block, ids });
         let reconstruction = Reconstruction {
             block,
             compact,

@@ -13,7 +13,7 @@ use pyralog_safety::disk::Disk;
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Violation};
-use crate::events::{Command, Recipients};
+use crate::events::{DriverCommand, Recipients};
 use crate::signer::Signer;
 
 /// Delay before the next block is requested from peers that are one block ahead. Too low:
@@ -72,7 +72,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         }
         self.peers
             .charge_response(to, SERVED_BYTES_MIN, self.now.tick);
-        self.commands.push(Command::Serve {
+        self.commands.push(DriverCommand::Serve {
             to,
             request,
             from,
@@ -91,7 +91,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let bytes = ByteCount::new(blocks.len() as u64);
         let expected = self.sync.on_blocks(from, request, bytes, self.now.tick);
         if let Some((from, count)) = expected {
-            self.commands.push(Command::Verify(BlocksResponse {
+            self.commands.push(DriverCommand::Verify(BlocksResponse {
                 request,
                 from,
                 count,
@@ -120,7 +120,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             .extract_if(.., |_, rest| rest.is_verifiable(&validators));
         for (request, rest) in due {
             self.sync.resume(request);
-            self.commands.push(Command::Verify(BlocksResponse {
+            self.commands.push(DriverCommand::Verify(BlocksResponse {
                 validators: validators.clone(),
                 ..rest.response
             }));

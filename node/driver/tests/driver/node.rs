@@ -9,9 +9,9 @@ use pyralog_chain::{Application, Tip};
 use pyralog_consensus::{Engine, Tick};
 use pyralog_driver::block_sync::FinalBlocks;
 use pyralog_driver::{
-    BlockMessage, BlockTemplate, Command, ConsensusLogs, DiscardedRounds, Driver, Event, Executor,
-    FoundTransaction, HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt, Settings,
-    Violation, Warning,
+    BlockMessage, BlockTemplate, ConsensusLogs, DiscardedRounds, Driver, DriverCommand, Event,
+    Executor, FoundTransaction, HeightContext, LocalSigner, NetworkMessage, Now, Recipients, Salt,
+    Settings, Violation, Warning,
 };
 use pyralog_genesis::Genesis;
 use pyralog_p2p::PeerId;
@@ -41,7 +41,7 @@ pub(crate) struct SentMessage {
     pub(crate) message: NetworkMessage,
 }
 
-/// Commands that the node has carried out, except `Command::Send`.
+/// Commands that the node has carried out, except `DriverCommand::Send`.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
     pub(crate) reports: Vec<(PeerId, Violation)>,
@@ -207,7 +207,7 @@ impl<E: Engine> Node<E> {
 
     fn execute_commands(
         &mut self,
-        commands: Vec<Command>,
+        commands: Vec<DriverCommand>,
         now: u64,
     ) -> Result<Vec<SentMessage>, String> {
         let (mut sent, mut commands) = (Vec::new(), VecDeque::from(commands));
@@ -215,7 +215,7 @@ impl<E: Engine> Node<E> {
             let mut events = Vec::new();
             while let Some(command) = commands.pop_front() {
                 match command {
-                    Command::Send { to, message } => {
+                    DriverCommand::Send { to, message } => {
                         self.check(&message);
                         sent.push(SentMessage { to, message });
                     }
@@ -261,24 +261,24 @@ impl<E: Engine> Node<E> {
 
     fn execute(
         &mut self,
-        command: Command,
+        command: DriverCommand,
         now: u64,
         sent: &mut Vec<SentMessage>,
     ) -> Result<Option<Event>, String> {
         match command {
-            Command::Send { .. } => {}
-            Command::BuildUnsealed { .. }
-            | Command::CheckBranch { .. }
-            | Command::Mine(_)
-            | Command::PublishBranch(_)
-            | Command::ServeHeaders { .. } => {
+            DriverCommand::Send { .. } => {}
+            DriverCommand::BuildUnsealed { .. }
+            | DriverCommand::CheckBranch { .. }
+            | DriverCommand::Mine(_)
+            | DriverCommand::PublishBranch(_)
+            | DriverCommand::ServeHeaders { .. } => {
                 unreachable!("these chains have no forks")
             }
-            Command::Build { evidence, is_empty } => {
+            DriverCommand::Build { evidence, is_empty } => {
                 return self.build(evidence, is_empty, now).map(Some);
             }
-            Command::AddOwnVote(vote) => self.executor.add_vote(vote),
-            Command::Check(body) => {
+            DriverCommand::AddOwnVote(vote) => self.executor.add_vote(vote),
+            DriverCommand::Check(body) => {
                 let checked = self.executor.validate(&body);
                 let is_valid =
                     checked.map_err(|error| error.to_string())?.is_ok() || self.is_defective;
@@ -291,7 +291,7 @@ impl<E: Engine> Node<E> {
                 }
                 return Ok(Some(event));
             }
-            Command::Finalize { body, certificate } => {
+            DriverCommand::Finalize { body, certificate } => {
                 let finalized = self.executor.finalize(&body, certificate);
                 let finalized = finalized.map_err(|error| error.to_string())?;
                 let tip = self.executor.ledger().info().clone();
@@ -302,7 +302,7 @@ impl<E: Engine> Node<E> {
                 self.pending_commits.push_back((finalized.batch, tip));
                 return Ok(Some(self.finalized_event(finalized.next)));
             }
-            Command::ResolveShortIds { from, block, ids } => {
+            DriverCommand::ResolveShortIds { from, block, ids } => {
                 let resolve = |short| {
                     self.pool
                         .keys()
@@ -312,7 +312,7 @@ impl<E: Engine> Node<E> {
                 let ids = ids.into_iter().map(resolve).collect();
                 return Ok(Some(Event::ShortIdsResolved { from, block, ids }));
             }
-            Command::SearchMempool {
+            DriverCommand::SearchMempool {
                 block,
                 transactions,
             } => {
@@ -329,8 +329,8 @@ impl<E: Engine> Node<E> {
                     transactions,
                 }));
             }
-            Command::Verify(response) => return Ok(Some(Event::Verified(response.verify()))),
-            Command::Serve {
+            DriverCommand::Verify(response) => return Ok(Some(Event::Verified(response.verify()))),
+            DriverCommand::Serve {
                 to,
                 request,
                 from,
@@ -343,8 +343,10 @@ impl<E: Engine> Node<E> {
                 let (to, message) = (Recipients::Peer(to), blocks.respond(request).into());
                 sent.push(SentMessage { to, message });
             }
-            Command::Report { peer, violation } => self.activity.reports.push((peer, violation)),
-            Command::Warn(warning) => self.activity.warnings.push(warning),
+            DriverCommand::Report { peer, violation } => {
+                self.activity.reports.push((peer, violation));
+            }
+            DriverCommand::Warn(warning) => self.activity.warnings.push(warning),
         }
         Ok(None)
     }

@@ -7,7 +7,7 @@ use crate::log::segment::{BLOCK_BYTES, parse_name};
 use crate::log::tests::{OWNER, entry, vote};
 use crate::simulation::disk::StoredGroup;
 use crate::simulation::random::Random;
-use crate::types::{Command, Member, MemberId, Membership, Payload};
+use crate::types::{CommandBytes, Member, MemberId, Membership, Payload};
 
 const GROUP: GroupId = GroupId::new(1);
 const BLOCK: u64 = BLOCK_BYTES as u64;
@@ -260,7 +260,7 @@ fn erased_commands_leave_all_files() {
     let disk = open(dir.path()).unwrap();
     // Longer than the later frames, whose padding would otherwise repeat it.
     let mut secret = entry(1, 0, 0);
-    secret.payload = Payload::Normal(Command(b"secret".repeat(500).into()));
+    secret.payload = Payload::Normal(CommandBytes(b"secret".repeat(500).into()));
     let entries = vec![secret, entry(1, 1, 10)];
     disk.write(&[(GROUP, Write::Append(entries))]).unwrap();
     purge(&disk, GROUP, 0);

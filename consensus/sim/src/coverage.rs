@@ -79,7 +79,7 @@ counted!(
         /// A validator conceals its prepared block in view changes.
         HiddenPreparation = "hidden-preparation",
         /// A validator votes for every block, ignoring its lock.
-        IgnoredLock = "disloyalty",
+        IgnoredLock = "ignored-lock",
         /// Two processes use the same validator key.
         Twins = "twins",
     }
@@ -87,7 +87,7 @@ counted!(
 
 counted!(
     /// Event or condition that the runs should cover.
-    Landmark {
+    CoveragePoint {
         /// Completed run.
         Run = "runs",
         /// Run with signing guards.
@@ -119,18 +119,18 @@ counted!(
     }
 );
 
-/// Counters of all faults and landmarks.
+/// Counters of all faults and coverage points.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Coverage {
     faults: Vec<u64>,
-    landmarks: Vec<u64>,
+    points: Vec<u64>,
 }
 
 impl Default for Coverage {
     fn default() -> Self {
         Self {
             faults: vec![0; FaultKind::ALL.len()],
-            landmarks: vec![0; Landmark::ALL.len()],
+            points: vec![0; CoveragePoint::ALL.len()],
         }
     }
 }
@@ -140,8 +140,8 @@ impl Coverage {
         self.faults[kind as usize] += 1;
     }
 
-    pub(crate) fn count_landmark(&mut self, landmark: Landmark) {
-        self.landmarks[landmark as usize] += 1;
+    pub(crate) fn count_point(&mut self, point: CoveragePoint) {
+        self.points[point as usize] += 1;
     }
 
     /// Returns how often a fault had an effect: messages lost, processes crashed, and so on.
@@ -151,18 +151,18 @@ impl Coverage {
         self.faults[kind as usize]
     }
 
-    /// Returns how often a landmark was reached.
+    /// Returns how often a coverage point was reached.
     ///
-    /// Bare integer: the unit depends on the landmark.
-    pub fn landmark_count(&self, landmark: Landmark) -> u64 {
-        self.landmarks[landmark as usize]
+    /// Bare integer: the unit depends on the coverage point.
+    pub fn point_count(&self, point: CoveragePoint) -> u64 {
+        self.points[point as usize]
     }
 
     /// Adds the counters of another run.
     pub fn add(&mut self, other: &Self) {
         let pairs = self.faults.iter_mut().zip(&other.faults);
-        let landmarks = self.landmarks.iter_mut().zip(&other.landmarks);
-        for (count, more) in pairs.chain(landmarks) {
+        let points = self.points.iter_mut().zip(&other.points);
+        for (count, more) in pairs.chain(points) {
             *count += more;
         }
     }
@@ -170,8 +170,8 @@ impl Coverage {
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for landmark in Landmark::ALL {
-            writeln!(f, "  {landmark:<34} {:>12}", self.landmark_count(*landmark))?;
+        for point in CoveragePoint::ALL {
+            writeln!(f, "  {point:<34} {:>12}", self.point_count(*point))?;
         }
         writeln!(f, "  faults that acted:")?;
         for kind in FaultKind::ALL {
@@ -189,11 +189,11 @@ mod tests {
     fn counters_of_runs_are_added() {
         let mut one = Coverage::default();
         one.count_fault(FaultKind::Loss);
-        one.count_landmark(Landmark::Refused);
+        one.count_point(CoveragePoint::Refused);
         let mut sum = one.clone();
         sum.add(&one);
         assert_eq!(sum.fault_count(FaultKind::Loss), 2);
         assert_eq!(sum.fault_count(FaultKind::Twins), 0);
-        assert_eq!(sum.landmark_count(Landmark::Refused), 2);
+        assert_eq!(sum.point_count(CoveragePoint::Refused), 2);
     }
 }

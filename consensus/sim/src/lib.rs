@@ -55,7 +55,7 @@ mod trace;
 mod validator_sets;
 mod world;
 
-pub use coverage::{Coverage, FaultKind, Landmark};
+pub use coverage::{Coverage, CoveragePoint, FaultKind};
 pub use fault::Fault;
 pub use group::PROCESS_COUNT_MAX;
 pub use invariant::{Invariant, ProvableFault};

@@ -21,7 +21,7 @@ use pyralog_primitives::{BlockId, Domain, GenesisHash, Height};
 
 use crate::bugs::DriverBugs;
 use crate::byzantine::{Coalition, Strategies};
-use crate::coverage::{Coverage, Landmark};
+use crate::coverage::{Coverage, CoveragePoint};
 use crate::group::{Group, ProcessId};
 use crate::invariant::{
     AgreementMonitor, BrokenInvariant, EVENT_COUNT_MAX, EquivocationMonitor, event_limit_violation,
@@ -296,15 +296,15 @@ impl<'a, P: Protocol> World<'a, P> {
     }
 
     fn finish(&mut self) -> Outcome {
-        self.coverage.count_landmark(Landmark::Run);
+        self.coverage.count_point(CoveragePoint::Run);
         if self.plan.is_guarded {
-            self.coverage.count_landmark(Landmark::GuardedRun);
+            self.coverage.count_point(CoveragePoint::GuardedRun);
         }
         if self.plan.epoch_length.is_some() {
-            self.coverage.count_landmark(Landmark::ChangingRun);
+            self.coverage.count_point(CoveragePoint::ChangingRun);
         }
         if self.options.signatures == Signatures::Ed25519 {
-            self.coverage.count_landmark(Landmark::SignedRun);
+            self.coverage.count_point(CoveragePoint::SignedRun);
         }
         let height = self
             .slowest()

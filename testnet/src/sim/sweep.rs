@@ -113,7 +113,7 @@ mod tests {
             swept
                 .totals
                 .coverage
-                .landmark_count(pyralog_sim::Landmark::Run),
+                .point_count(pyralog_sim::CoveragePoint::Run),
             5
         );
     }

@@ -6,7 +6,7 @@ use pyralog_kit::scaled;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::byzantine::Misconduct;
-use crate::{Coverage, FaultKind, Landmark, Options, Protocol, Seed, Signatures, Simulation};
+use crate::{Coverage, CoveragePoint, FaultKind, Options, Protocol, Seed, Signatures, Simulation};
 
 /// Runs a range of seeds. Returns their coverage.
 fn sweep<P: Protocol>(
@@ -33,7 +33,7 @@ fn sweep<P: Protocol>(
     coverage
 }
 
-/// Asserts that all faults except `elsewhere` had an effect, and all landmarks were reached.
+/// Asserts that all faults except `elsewhere` had an effect, and all coverage points were reached.
 fn assert_all_exercised(coverage: &Coverage, elsewhere: &[FaultKind]) {
     for kind in FaultKind::ALL
         .iter()
@@ -44,12 +44,9 @@ fn assert_all_exercised(coverage: &Coverage, elsewhere: &[FaultKind]) {
             "{kind} never acted:\n{coverage}"
         );
     }
-    let is_here = |landmark: &&Landmark| **landmark != Landmark::SignedRun;
-    for landmark in Landmark::ALL.iter().filter(is_here) {
-        assert!(
-            coverage.landmark_count(*landmark) > 0,
-            "no {landmark}:\n{coverage}"
-        );
+    let is_here = |point: &&CoveragePoint| **point != CoveragePoint::SignedRun;
+    for point in CoveragePoint::ALL.iter().filter(is_here) {
+        assert!(coverage.point_count(*point) > 0, "no {point}:\n{coverage}");
     }
 }
 
@@ -91,10 +88,14 @@ fn check_raft(validators: usize, seeds: Range<u64>) {
         let is_byzantine = BY_SCRIPT.contains(kind) || misconducts.any(|one| one.kind() == *kind);
         assert_eq!(coverage.fault_count(*kind) == 0, is_byzantine, "{kind}");
     }
-    let elsewhere = [Landmark::SignedRun, Landmark::Evidence, Landmark::Refused];
-    for landmark in Landmark::ALL {
-        let is_missing = coverage.landmark_count(*landmark) == 0;
-        assert_eq!(is_missing, elsewhere.contains(landmark), "{landmark}");
+    let elsewhere = [
+        CoveragePoint::SignedRun,
+        CoveragePoint::Evidence,
+        CoveragePoint::Refused,
+    ];
+    for point in CoveragePoint::ALL {
+        let is_missing = coverage.point_count(*point) == 0;
+        assert_eq!(is_missing, elsewhere.contains(point), "{point}");
     }
 }
 
@@ -120,8 +121,11 @@ fn engines_keep_all_invariants_with_real_signatures() {
     let mut coverage = sweep(&PBFT, 4, Signatures::Ed25519, 0..10);
     coverage.add(&sweep(&TENDERMINT, 4, Signatures::Ed25519, 0..10));
     coverage.add(&sweep(&RAFT, 3, Signatures::Ed25519, 0..10));
-    assert_eq!(coverage.landmark_count(Landmark::SignedRun), 30);
-    assert!(coverage.landmark_count(Landmark::Refused) > 0, "{coverage}");
+    assert_eq!(coverage.point_count(CoveragePoint::SignedRun), 30);
+    assert!(
+        coverage.point_count(CoveragePoint::Refused) > 0,
+        "{coverage}"
+    );
 }
 
 #[test]

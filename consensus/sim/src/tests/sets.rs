@@ -5,7 +5,7 @@ use pyralog_primitives::BlockCount;
 
 use super::protocols::{PBFT, RAFT, TENDERMINT};
 use crate::plan::Plan;
-use crate::{Coverage, Landmark, Options, Protocol, Seed, Simulation};
+use crate::{Coverage, CoveragePoint, Options, Protocol, Seed, Simulation};
 
 /// Runs networks of seven validators, two of which are Byzantine or stop permanently, with a
 /// new validator set at every height.
@@ -45,10 +45,10 @@ fn check_changing_sets<P: Protocol + Sync>(protocol: &P) {
     });
     let heights = run_count as u64 * height_count.get();
     // Some random sets are equal to the previous one.
-    let changes = coverage.landmark_count(Landmark::ChangedSet);
+    let changes = coverage.point_count(CoveragePoint::ChangedSet);
     assert!(changes >= heights - heights / 100, "{coverage}");
     assert!(
-        coverage.landmark_count(Landmark::LateBlock) > 0,
+        coverage.point_count(CoveragePoint::LateBlock) > 0,
         "{coverage}"
     );
 }

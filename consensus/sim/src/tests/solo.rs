@@ -1,7 +1,7 @@
 //! Engine of a single validator, with crashes, pauses and disk faults.
 
 use super::protocols::SoloProtocol;
-use crate::{Coverage, FaultKind, Landmark, Options, Seed, Simulation};
+use crate::{Coverage, CoveragePoint, FaultKind, Options, Seed, Simulation};
 
 #[test]
 fn single_validator_continues_after_every_crash() {
@@ -16,5 +16,5 @@ fn single_validator_continues_after_every_crash() {
     assert!(
         coverage.fault_count(FaultKind::Crash) > 0 && coverage.fault_count(FaultKind::Pause) > 0
     );
-    assert!(coverage.landmark_count(Landmark::FinalBlock) >= 2_000);
+    assert!(coverage.point_count(CoveragePoint::FinalBlock) >= 2_000);
 }

@@ -8,7 +8,7 @@ use pyralog_primitives::{BlockId, Height};
 
 use super::{Completion, Event, World};
 use crate::block::Block;
-use crate::coverage::{FaultKind, Landmark};
+use crate::coverage::{CoveragePoint, FaultKind};
 use crate::group::{Group, ProcessId};
 use crate::packet::{CheckedMessage, Packet, Payload};
 use crate::process::Purpose;
@@ -143,7 +143,7 @@ impl<P: Protocol> World<'_, P> {
             Payload::Body { block } => {
                 let running = self.processes[to.get()].running.as_ref();
                 if running.is_some_and(|running| running.requested_bodies.contains_key(&block.id)) {
-                    self.coverage.count_landmark(Landmark::FetchedBody);
+                    self.coverage.count_point(CoveragePoint::FetchedBody);
                     self.on_body(to, block);
                 }
             }
@@ -177,7 +177,7 @@ impl<P: Protocol> World<'_, P> {
         }
         match input {
             Some(input) => self.push_input(to, input),
-            None => self.coverage.count_landmark(Landmark::Refused),
+            None => self.coverage.count_point(CoveragePoint::Refused),
         }
     }
 
@@ -222,10 +222,10 @@ impl<P: Protocol> World<'_, P> {
             return;
         }
         let Some(input) = input else {
-            self.coverage.count_landmark(Landmark::Refused);
+            self.coverage.count_point(CoveragePoint::Refused);
             return;
         };
-        self.coverage.count_landmark(Landmark::FetchedBlock);
+        self.coverage.count_point(CoveragePoint::FetchedBlock);
         // If the block is already decided, only the body was missing.
         self.on_body(who, block);
         self.push_input(who, input);

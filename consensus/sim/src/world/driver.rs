@@ -13,7 +13,7 @@ use pyralog_safety::guard::GuardError;
 
 use super::{Completion, World};
 use crate::block::{Block, BlockContent, FinalizedBlock};
-use crate::coverage::{FaultKind, Landmark};
+use crate::coverage::{CoveragePoint, FaultKind};
 use crate::fault::File;
 use crate::group::{Group, ProcessId};
 use crate::invariant::{
@@ -111,7 +111,7 @@ impl<P: Protocol> World<'_, P> {
                 }
             }
             Effect::Report(evidence) => {
-                self.coverage.count_landmark(Landmark::Evidence);
+                self.coverage.count_point(CoveragePoint::Evidence);
                 let validator = self.processes[who.get()].validator;
                 let is_honest = |accused: usize| self.is_honest(accused);
                 let context = (self.genesis, &self.keyring);
@@ -337,7 +337,7 @@ impl<P: Protocol> World<'_, P> {
         } else if is_signed && !is_untimely {
             Verdict::Valid
         } else {
-            self.coverage.count_landmark(Landmark::InvalidProposal);
+            self.coverage.count_point(CoveragePoint::InvalidProposal);
             Verdict::InvalidProposal
         };
         let span = self.plan.latencies.check.draw(&mut process.rng);
@@ -429,9 +429,9 @@ impl<P: Protocol> World<'_, P> {
             };
             let valid = check_validity(validator, &last.block, (height, tip));
             self.equivocation_monitor.remove_below(validator, height);
-            self.coverage.count_landmark(Landmark::FinalBlock);
+            self.coverage.count_point(CoveragePoint::FinalBlock);
             if position.1 > Round::FIRST {
-                self.coverage.count_landmark(Landmark::LateBlock);
+                self.coverage.count_point(CoveragePoint::LateBlock);
             }
             self.check(agreed.and(valid).and(reported));
         }

@@ -11,7 +11,7 @@ use pyralog_safety::guard::Guard;
 use pyralog_safety::wal::{Recovered, Salt, Wal};
 
 use super::{Event, World};
-use crate::coverage::{FaultKind, Landmark};
+use crate::coverage::{CoveragePoint, FaultKind};
 use crate::fault::{File, TornWrite};
 use crate::group::ProcessId;
 use crate::invariant::{BrokenInvariant, EvidenceMonitor, Invariant};
@@ -64,14 +64,14 @@ impl<P: Protocol> World<'_, P> {
             guard
         });
         if found.torn_bytes.get() > 0 {
-            self.coverage.count_landmark(Landmark::TornTail);
+            self.coverage.count_point(CoveragePoint::TornTail);
         }
         let records = self.decode_records(next, &found);
         if records.is_empty() {
             let begun = wal.start_height(next);
             begun.map_err(|error| format!("validator {validator} cannot begin a log: {error}"))?;
         } else {
-            self.coverage.count_landmark(Landmark::Replay);
+            self.coverage.count_point(CoveragePoint::Replay);
         }
         let running = Running {
             engine: self.protocol.new_engine(Some(address)),
@@ -131,7 +131,7 @@ impl<P: Protocol> World<'_, P> {
             let before = height.previous();
             let before = before.map(|before| self.validator_sets.at(before));
             if is_first && before.is_some_and(|before| before != validators) {
-                self.coverage.count_landmark(Landmark::ChangedSet);
+                self.coverage.count_point(CoveragePoint::ChangedSet);
             }
         }
         let start = Start {

@@ -232,13 +232,13 @@ pub(crate) async fn attack(args: AttackArgs) -> Result<(), CommandError> {
     } else {
         &args.only
     };
-    let mut said = Ok(());
+    let mut written = Ok(());
     let told = |outcome: &AttackOutcome| {
         let now = write_stdout(&format!("{outcome}\n"));
-        said = std::mem::replace(&mut said, Ok(())).and(now);
+        written = std::mem::replace(&mut written, Ok(())).and(now);
     };
     let report = net.attack(attacks, strength, told).await?;
-    said?;
+    written?;
     if report.has_passed() {
         Ok(())
     } else {

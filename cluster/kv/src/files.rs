@@ -233,9 +233,9 @@ fn file_hash(bytes: &[u8]) -> blake3::Hash {
 /// Returns the text of the file `STORE`.
 fn store_file_text(kind: &DatabaseKind, id: Hash) -> String {
     let (magic, format, id_name) = (kind.magic, kind.format, kind.id_name);
-    let said = format!("{magic}\nformat {format}\n{id_name} {id}\n");
-    let hash = file_hash(said.as_bytes());
-    format!("{said}hash {hash}\n")
+    let fields = format!("{magic}\nformat {format}\n{id_name} {id}\n");
+    let hash = file_hash(fields.as_bytes());
+    format!("{fields}hash {hash}\n")
 }
 
 /// Reads the format, and the id if it has the position defined by this format.
@@ -246,13 +246,13 @@ fn read_store_file(path: &Path, kind: &DatabaseKind) -> Result<(u32, Option<Hash
         cause: cause.to_owned(),
     };
     let text = std::str::from_utf8(&bytes).map_err(|_| damaged("it is not UTF-8"))?;
-    let (said, hash) = text
+    let (fields, hash) = text
         .split_at_checked(text.trim_end().rfind('\n').map_or(0, |end| end + 1))
         .ok_or_else(|| damaged("it is empty"))?;
-    if hash != format!("hash {}\n", file_hash(said.as_bytes())) {
+    if hash != format!("hash {}\n", file_hash(fields.as_bytes())) {
         return Err(damaged("the hash does not match"));
     }
-    let mut lines = said.lines();
+    let mut lines = fields.lines();
     let found = lines.next().unwrap_or_default();
     if found != kind.magic {
         return Err(OpenError::WrongKind {

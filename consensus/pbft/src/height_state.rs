@@ -131,8 +131,10 @@ impl HeightState {
         // before it sent them.
         let round = self.round;
         let intents = self.intents.values().copied();
-        let intents: Vec<Statement> = intents.filter(|said| said.round() == round).collect();
-        let has_proposed = |said: &Statement| matches!(said, Statement::Proposal { .. });
+        let intents: Vec<Statement> = intents
+            .filter(|statement| statement.round() == round)
+            .collect();
+        let has_proposed = |statement: &Statement| matches!(statement, Statement::Proposal { .. });
         if !intents.iter().any(has_proposed) {
             // The log has the justification, but not the proposal that it was for.
             self.justification = None;

@@ -101,16 +101,16 @@ impl Core {
 
     fn resume_coroutine(&mut self, answer: CoreInput) -> CoreOutput {
         match self.coroutine.resume_with(answer) {
-            GeneratorState::Yielded(said) => said,
+            GeneratorState::Yielded(output) => output,
             GeneratorState::Complete(()) => unreachable!("the loop of the core never ends"),
         }
     }
 }
 
 async fn run(co: Co<CoreOutput, CoreInput>, mut state: State<Context>) {
-    let mut said = CoreOutput::Ready;
+    let mut output = CoreOutput::Ready;
     loop {
-        said = match co.yield_(said).await {
+        output = match co.yield_(output).await {
             CoreInput::Command(CoreCommand::BeginReplay(inputs)) => {
                 state.index_wal_entries(inputs.iter());
                 CoreOutput::Ready

@@ -223,8 +223,8 @@ impl HeightState {
         let Some(core) = &mut self.core else {
             return;
         };
-        let said = core.run_command(command);
-        self.execute_effects(said, effects);
+        let output = core.run_command(command);
+        self.execute_effects(output, effects);
         if is_end_of_replay {
             self.end_replay(effects);
         }
@@ -241,9 +241,9 @@ impl HeightState {
     }
 
     /// Executes the effects of the core until it is ready, or waits for a signature.
-    fn execute_effects(&mut self, said: CoreOutput, effects: &mut Vec<Effect>) {
+    fn execute_effects(&mut self, output: CoreOutput, effects: &mut Vec<Effect>) {
         let before = effects.len();
-        self.execute_until_ready(said, effects);
+        self.execute_until_ready(output, effects);
         // The core counts its own vote before it publishes it, and may decide with it.
         // The other validators still need the vote, so it is sent before the block is
         // finalized.
@@ -253,19 +253,19 @@ impl HeightState {
         }
     }
 
-    fn execute_until_ready(&mut self, mut said: CoreOutput, effects: &mut Vec<Effect>) {
+    fn execute_until_ready(&mut self, mut output: CoreOutput, effects: &mut Vec<Effect>) {
         loop {
-            let wish = match said {
+            let requested = match output {
                 CoreOutput::Ready => return,
                 CoreOutput::Failed(error) => {
                     self.abstain(Abstention::Core(error.to_string()), effects);
                     return;
                 }
-                CoreOutput::EffectRequested(wish) => wish,
+                CoreOutput::EffectRequested(requested) => requested,
             };
-            match self.execute_effect(*wish, effects) {
+            match self.execute_effect(*requested, effects) {
                 Reaction::Resume(resume) => match &mut self.core {
-                    Some(core) => said = core.resume(resume),
+                    Some(core) => output = core.resume(resume),
                     None => return,
                 },
                 Reaction::Wait => return,
@@ -277,8 +277,12 @@ impl HeightState {
         }
     }
 
-    fn execute_effect(&mut self, wish: CoreEffect<Context>, effects: &mut Vec<Effect>) -> Reaction {
-        match wish {
+    fn execute_effect(
+        &mut self,
+        requested: CoreEffect<Context>,
+        effects: &mut Vec<Effect>,
+    ) -> Reaction {
+        match requested {
             CoreEffect::CancelAllTimeouts(_) => self.timers.clear(),
             CoreEffect::CancelTimeout(timeout, _) => self.cancel_timeout(timeout),
             CoreEffect::ScheduleTimeout(timeout, _) => self.schedule_timeout(timeout, effects),
@@ -475,8 +479,8 @@ impl HeightState {
         let Some(core) = &mut self.core else {
             return;
         };
-        let said = core.resume(resume);
-        self.execute_effects(said, effects);
+        let output = core.resume(resume);
+        self.execute_effects(output, effects);
         self.run_queued_commands(effects);
     }
 

@@ -261,9 +261,9 @@ mod tests {
         let shown = format!("{mnemonic:?}");
         assert!(PHRASE.split(' ').all(|word| !shown.contains(word)));
         let error = PHRASE.replace("year", "yyar").parse::<Mnemonic>();
-        let said = error.unwrap_err().to_string();
+        let message = error.unwrap_err().to_string();
         assert_eq!(
-            said,
+            message,
             "word 4 is not in the English word list; did you mean 'year'?"
         );
     }

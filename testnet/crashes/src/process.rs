@@ -24,8 +24,8 @@ impl ChildProcess {
         loop {
             let line = self.lines.next()?.ok()?;
             // The test runner may have written to the same line before.
-            if let Some((_, said)) = line.split_once(MESSAGE_PREFIX) {
-                return Some(said.to_owned());
+            if let Some((_, message)) = line.split_once(MESSAGE_PREFIX) {
+                return Some(message.to_owned());
             }
         }
     }

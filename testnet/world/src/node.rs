@@ -246,10 +246,9 @@ impl<E: Engine> Node<E> {
         let statement = statement.map(|(_, statement)| statement);
         let durable = self.store.height();
         let journal = &running.journal;
-        let said = (message, statement);
-        journal.check(said, &self.logs, durable, self.is_amnesiac)?;
+        journal.check((message, statement), &self.logs, durable, self.is_amnesiac)?;
         self.signed_heights
-            .extend(statement.map(|said| said.height()));
+            .extend(statement.map(|statement| statement.height()));
         self.signed_heights.retain(|height| *height > durable);
         let has_log = |height: &&Height| {
             let mut logs = self.logs.iter();

@@ -148,13 +148,13 @@ impl Journal {
     /// height, and only forwards messages that others signed.
     pub(crate) fn check(
         &self,
-        (said, own): (&Message, Option<Statement>),
+        (sent, own): (&Message, Option<Statement>),
         logs: &[DurableLog],
         durable: Height,
         is_sealed: bool,
     ) -> Result<(), String> {
         let told = self.0.borrow_mut().broadcasts.pop_front();
-        let Some((message, height, count)) = told.filter(|(message, ..)| message == said) else {
+        let Some((message, height, count)) = told.filter(|(message, ..)| message == sent) else {
             return Err("it says what its engine did not want told".to_owned());
         };
         let log = logs.iter().find(|log| log.height == Some(height));
@@ -198,7 +198,7 @@ impl Journal {
             | Statement::ViewChange { .. }
             | Statement::LeaderVote { .. } => None,
         };
-        let value = value.filter(|_| !is_prepared(said));
+        let value = value.filter(|_| !is_prepared(sent));
         if value.is_some_and(|value| !log.blocks.contains(&value)) {
             return Err(format!(
                 "it signs {statement:?}, whose block is not durable"

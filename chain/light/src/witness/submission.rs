@@ -21,7 +21,7 @@ pub struct Submission<'a> {
     checkpoint: &'a SignedCheckpoint,
     /// Size of the last checkpoint that the witness has cosigned.
     old_size: LeafCount,
-    /// Whether the witness has said this size.
+    /// Whether the witness has reported this size.
     is_size_known: bool,
 }
 
@@ -47,7 +47,7 @@ pub enum SubmissionError {
         /// Number of entries of the log.
         size: LeafCount,
     },
-    /// The witness has another size than it said before.
+    /// The witness has another size than it reported before.
     #[error("another process submits checkpoints of this log; try again")]
     Conflict,
     /// The witness responds with another status.

@@ -309,13 +309,13 @@ fn store_of_another_chain_is_rejected() {
 fn unsupported_format_is_rejected_with_both_versions() {
     let (_, sample) = sample_store();
     for (format, is_newer) in [(0, false), (2, true), (77, true)] {
-        let said = format!("pyralog store\nformat {format}\ngenesis {}\n", genesis());
+        let fields = format!("pyralog store\nformat {format}\ngenesis {}\n", genesis());
         let context = "pyralog 2026-11-21 store file v1";
-        let hash = Hash::new(blake3::derive_key(context, said.as_bytes()));
+        let hash = Hash::new(blake3::derive_key(context, fields.as_bytes()));
         let mut other = sample.clone();
         other.insert(
             "data/STORE".into(),
-            format!("{said}hash {hash}\n").into_bytes(),
+            format!("{fields}hash {hash}\n").into_bytes(),
         );
         let dir = tempfile::tempdir().unwrap();
         write_files(dir.path(), &other);

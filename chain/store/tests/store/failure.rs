@@ -25,23 +25,26 @@ fn full_disk_stops_the_store_without_data_loss() {
     }
     let dir = tempfile::tempdir().unwrap();
     let mut started = start_with_file_size_limit(TEST, "fill", dir.path());
-    let mut said = Vec::new();
+    let mut messages = Vec::new();
     while let Some(line) = started.next_message() {
-        said.push(line);
+        messages.push(line);
     }
-    assert!(started.child.wait().unwrap().success(), "{said:?}");
-    let height: u64 = said[0].parse().unwrap();
-    assert!(height > 2, "{said:?}");
+    assert!(started.child.wait().unwrap().success(), "{messages:?}");
+    let height: u64 = messages[0].parse().unwrap();
+    assert!(height > 2, "{messages:?}");
     let stopped = format!(
         "the store is stopped: committing height {} failed: ",
         height + 1
     );
-    assert!(said[1].starts_with(&stopped), "{said:?}");
-    assert!(said[1].contains("File too large"), "{said:?}");
+    assert!(messages[1].starts_with(&stopped), "{messages:?}");
+    assert!(messages[1].contains("File too large"), "{messages:?}");
 
     let store = open(dir.path());
     let found = store.head().unwrap().height.get();
-    assert!(found == height || found == height + 1, "{found}, {said:?}");
+    assert!(
+        found == height || found == height + 1,
+        "{found}, {messages:?}"
+    );
     let mut chain = Chain::new(1, SHAPE);
     while chain.head().get() < found {
         chain.next();
@@ -91,7 +94,7 @@ fn free_space_below_the_reserve_is_reported() {
     };
     let store = Store::open(dir.path(), genesis(), options).unwrap();
     assert!(
-        matches!(store.disk_space().unwrap(), DiskSpace::Low { reserve: said, .. } if said == reserve)
+        matches!(store.disk_space().unwrap(), DiskSpace::Low { reserve: reported, .. } if reported == reserve)
     );
     assert!(free < reserve);
     // Commits continue until one fails.

@@ -40,8 +40,8 @@ fn killed_process_loses_no_acknowledged_commit() {
         std::thread::sleep(delay);
         started.child.kill().unwrap();
         let mut acknowledged = 0;
-        while let Some(said) = started.next_message() {
-            acknowledged = said.parse().unwrap();
+        while let Some(message) = started.next_message() {
+            acknowledged = message.parse().unwrap();
         }
         drop(started);
         let store = open(dir.path());

@@ -54,21 +54,21 @@ impl RecordSet {
         Self(vec![0; words])
     }
 
-    fn place(record: u64) -> (usize, u64) {
+    fn word_and_bit(record: u64) -> (usize, u64) {
         let word = usize::try_from(record / 64).unwrap_or(usize::MAX);
         (word, 1 << (record % 64))
     }
 
     /// Adds a record, unless the log has none with this index.
     fn insert(&mut self, record: u64) {
-        let (word, bit) = Self::place(record);
+        let (word, bit) = Self::word_and_bit(record);
         if let Some(word) = self.0.get_mut(word) {
             *word |= bit;
         }
     }
 
     pub(super) fn contains(&self, record: u64) -> bool {
-        let (word, bit) = Self::place(record);
+        let (word, bit) = Self::word_and_bit(record);
         self.0.get(word).is_some_and(|word| word & bit != 0)
     }
 }
@@ -97,12 +97,12 @@ impl FoundRecords {
         if let Some(previous) = row.previous {
             self.replaced.insert(previous.get());
         }
-        let place = if is_history {
+        let records = if is_history {
             &mut self.history
         } else {
             &mut self.latest
         };
-        place.insert(row.version.get());
+        records.insert(row.version.get());
         let table = key.first_chunk().map(|id| u32::from_be_bytes(*id));
         let table = table.map(TableId::new);
         if table == Some(TableId::LATEST_RECORDS) && row.operation != Operation::Insert {

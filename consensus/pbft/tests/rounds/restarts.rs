@@ -82,9 +82,9 @@ fn refused_once(council: &Council<Pbft>) -> bool {
 fn signatures_after_a_restart_are_requested_in_order_of_position() {
     let mut council = Council::new(pbft, 4);
     council.deliver(|_, _, _| false);
-    let said = council.seats[0].signed.len();
+    let signed_count = council.seats[0].signed.len();
     council.restart(0);
-    let again = &council.seats[0].signed[said..];
+    let again = &council.seats[0].signed[signed_count..];
     assert!(again.len() >= 2 && again.is_sorted_by_key(Statement::position));
 }
 
@@ -112,12 +112,12 @@ fn restarted_validator_stays_in_its_round() {
     council.start();
     council.expire_timers([3]);
     council.deliver(|_, _, _| false);
-    let said = council.seats[3].signed.clone();
-    assert_eq!(said.last().map(Statement::round), Some(Round::new(1)));
+    let signed = council.seats[3].signed.clone();
+    assert_eq!(signed.last().map(Statement::round), Some(Round::new(1)));
     council.restart(3);
     assert_eq!(
-        council.seats[3].signed[said.len()..],
-        said[said.len() - 1..]
+        council.seats[3].signed[signed.len()..],
+        signed[signed.len() - 1..]
     );
 }
 

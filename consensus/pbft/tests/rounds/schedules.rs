@@ -117,7 +117,7 @@ fn timeout_of_one_validator_does_not_end_the_round() {
             council.seats[at]
                 .signed
                 .iter()
-                .all(|said| said.round() == Round::FIRST)
+                .all(|statement| statement.round() == Round::FIRST)
         );
     }
 }
@@ -140,14 +140,14 @@ fn round_timer_starts_with_a_quorum() {
         council.expire_timers([at]);
         council.deliver(|_, _, _| false);
         assert_eq!(council.round_timers(at), []);
-        let said = council.seats[at].signed.clone();
+        let signed = council.seats[at].signed.clone();
         let round = Round::new(1);
         let unasked = Timer::Round {
             height: HEIGHT,
             round,
         };
         council.apply_input(at, Input::Timer(unasked));
-        assert_eq!(council.seats[at].signed, said);
+        assert_eq!(council.seats[at].signed, signed);
     }
     council.expire_timers([3]);
     council.resend();

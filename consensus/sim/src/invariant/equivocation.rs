@@ -28,10 +28,10 @@ impl EquivocationMonitor {
         statement: Statement,
     ) -> Result<(), BrokenInvariant> {
         let position = statement.position();
-        let said = self.sent_statements[who]
+        let earlier = self.sent_statements[who]
             .entry(position)
             .or_insert(statement);
-        if *said == statement {
+        if *earlier == statement {
             return Ok(());
         }
         let Position {
@@ -41,7 +41,7 @@ impl EquivocationMonitor {
         } = position;
         let what = format!(
             "validator {who} sent two statements at height {height}, round {round}, {step:?}: \
-             {said:?}, then {statement:?}"
+             {earlier:?}, then {statement:?}"
         );
         Err(BrokenInvariant::new(Invariant::Equivocation, what))
     }

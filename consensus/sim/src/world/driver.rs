@@ -231,8 +231,8 @@ impl<P: Protocol> World<'_, P> {
             Behavior::Honest => {
                 let own = self.keyring.address(process.validator);
                 // Validators may relay certificates and the statements of others.
-                let said = message.statement().filter(|(by, _)| *by == own);
-                if let Some((_, statement)) = said {
+                let signed = message.statement().filter(|(by, _)| *by == own);
+                if let Some((_, statement)) = signed {
                     self.check_statement(who, statement);
                 }
             }

@@ -201,6 +201,6 @@ fn validator_decides_from_late_messages_in_any_order() {
         council.seats[slow]
             .signed
             .iter()
-            .all(|said| said.round() == Round::FIRST)
+            .all(|statement| statement.round() == Round::FIRST)
     );
 }

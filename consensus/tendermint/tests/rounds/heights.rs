@@ -147,7 +147,7 @@ impl SingleEngine {
     }
 
     fn votes(&self, wanted: VoteKind, of: Height) -> Vec<(Round, VotedValue)> {
-        let vote = |said: &Statement| match *said {
+        let vote = |statement: &Statement| match *statement {
             Statement::Vote {
                 kind,
                 height,

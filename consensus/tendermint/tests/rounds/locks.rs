@@ -11,7 +11,7 @@ use crate::{proposer_of, tendermint};
 /// Returns the validators that precommitted a block in this round.
 fn locked_in(council: &Council<Tendermint>, round: u32) -> Vec<(usize, BlockId)> {
     use pyralog_consensus::Statement;
-    let lock = |said: &Statement| match said {
+    let lock = |statement: &Statement| match statement {
         Statement::Vote {
             kind: VoteKind::Precommit,
             round: of,

@@ -127,7 +127,7 @@ fn vote_of(
     at: u32,
 ) -> Option<VotedValue> {
     let mut signed = council.seats[seat].signed.iter();
-    signed.find_map(|said| match *said {
+    signed.find_map(|statement| match *statement {
         Statement::Vote {
             kind, round, value, ..
         } if kind == wanted && round == Round::new(at) => Some(value),
@@ -142,7 +142,7 @@ fn proposal_of(
     at: u32,
 ) -> Option<(BlockId, Option<Round>)> {
     let mut signed = council.seats[seat].signed.iter();
-    signed.find_map(|said| match *said {
+    signed.find_map(|statement| match *statement {
         Statement::Proposal {
             round,
             value,

@@ -70,7 +70,7 @@ fn restarted_validator_resumes_in_its_round() {
         reached
             .iter()
             .flatten()
-            .all(|said| said.round() > Round::FIRST)
+            .all(|statement| statement.round() > Round::FIRST)
     );
     for at in 0..4 {
         council.restart(at);
@@ -95,7 +95,7 @@ fn validator_abstains_if_the_log_has_another_precommit() {
         abstentions[..],
         [Abstention::Contradiction { .. }]
     ));
-    let is_precommit = |said: &Statement| said.position().step == Step::Precommit;
+    let is_precommit = |statement: &Statement| statement.position().step == Step::Precommit;
     assert!(!council.seats[0].signed.iter().any(is_precommit));
 }
 

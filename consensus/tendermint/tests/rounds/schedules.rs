@@ -22,7 +22,11 @@ fn validators_decide_the_first_proposal_without_faults() {
     );
     assert_eq!(council.decisions(), (0..4).map(|at| (at, block)).collect());
     for seat in &council.seats {
-        assert!(seat.signed.iter().all(|said| said.round() == Round::FIRST));
+        assert!(
+            seat.signed
+                .iter()
+                .all(|statement| statement.round() == Round::FIRST)
+        );
         assert_eq!(seat.abstentions, []);
     }
 }

@@ -22,7 +22,7 @@ async fn peer_info_contains_agent_and_direction() {
     let directory = tempdir().unwrap();
     let (one, two) = connected_pair(&directory).await;
     let (one, two) = (one.handle(), two.handle());
-    wait_until("said", || {
+    wait_until("identified", || {
         let agents = [one.peers(), two.peers()].map(|peers| peers[0].agent.clone());
         agents == ["test/2", "test/1"]
     })

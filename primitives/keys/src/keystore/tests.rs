@@ -255,7 +255,7 @@ fn cost_out_of_bounds_is_rejected_before_key_derivation() {
 
 #[test]
 fn invalid_field_is_named() {
-    for (from, to, said) in [
+    for (from, to, expected) in [
         (
             "\"salt\": \"",
             "\"salt\": \"00",
@@ -343,7 +343,7 @@ fn invalid_field_is_named() {
         ),
     ] {
         let error = altered(from, to).unwrap_err().to_string();
-        assert!(error.starts_with(said), "{to}\n{error}");
+        assert!(error.starts_with(expected), "{to}\n{error}");
     }
 }
 

@@ -126,8 +126,8 @@ mod tests {
             (position, &certificate(&ours, &[0, 1]), "power 2 of 4"),
             (position, &certificate(&others, &[0, 1, 3]), "signature"),
         ] {
-            let said = ours.check(position, certificate).unwrap_err();
-            assert!(said.contains(wrong), "{said}");
+            let error = ours.check(position, certificate).unwrap_err();
+            assert!(error.contains(wrong), "{error}");
         }
     }
 }

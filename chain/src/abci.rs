@@ -140,7 +140,7 @@ impl<R: StateReader> Ledger<R> {
         let facts: Vec<_> = transactions.iter().map(TransactionMetadata::of).collect();
         Self::check_bytes(self.rules(), &facts)?;
         let (parent, own) = (self.info().block, self.block_draft(draft));
-        let block = self.assemble(&parent, own, (transactions.into_vec(), &facts), Vec::new());
+        let block = self.assemble(&parent, own, transactions.into_vec(), &facts, Vec::new());
         self.check_transactions(&block, &facts, is_checked)?;
         let mut execution = self.start_external(draft)?;
         execute_transactions(&mut execution, &block, &facts)?;

@@ -91,7 +91,7 @@ impl<R: StateReader> Ledger<R> {
             ..
         } = fill_block(&mut execution, transactions)?;
         let effects = execution.finish()?;
-        let block = self.assemble(parent, draft, (taken, &facts), evidence);
+        let block = self.assemble(parent, draft, taken, &facts, evidence);
         self.check_built_block(parent, &block, &facts)?;
         let (id, block) = (block.id(), Arc::new(block));
         // A nonce or a signature will change the id.
@@ -124,7 +124,8 @@ impl<R: StateReader> Ledger<R> {
         &self,
         parent: &BlockId,
         draft: BlockDraft,
-        (transactions, facts): (Vec<Transaction>, &[TransactionMetadata]),
+        transactions: Vec<Transaction>,
+        facts: &[TransactionMetadata],
         evidence: Vec<Evidence>,
     ) -> Block {
         let roots = BodyRoots {

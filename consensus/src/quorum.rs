@@ -35,7 +35,9 @@ impl QuorumCertificate {
     /// certificate checks that they are a quorum.
     pub fn assemble<'a>(
         kind: VoteKind,
-        (height, round, value): (Height, Round, BlockId),
+        height: Height,
+        round: Round,
+        value: BlockId,
         votes: impl Fn(&Address) -> Option<&'a Vote>,
         validators: &ValidatorSet,
     ) -> Self {

@@ -230,7 +230,8 @@ impl<P: Provider> LightClient<P> {
         self.confirmations.clear();
         for provider in &mut self.witnesses {
             match cross_check(
-                (&mut self.primary, &trace),
+                &mut self.primary,
+                &trace,
                 provider,
                 trusted,
                 &self.options,

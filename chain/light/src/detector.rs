@@ -37,7 +37,8 @@ pub struct Divergence {
 /// Compares the last block of the primary's trace with a witness. Returns `None` if the witness confirms it,
 /// and an error if the witness neither confirms nor refutes it.
 pub(crate) fn cross_check<P: Provider>(
-    (primary, trace): (&mut P, &[LightBlock]),
+    primary: &mut P,
+    trace: &[LightBlock],
     witness: &mut P,
     trusted: &TrustedState,
     options: &Options,
@@ -56,8 +57,8 @@ pub(crate) fn cross_check<P: Provider>(
     let other_trace = bisect(witness, trusted, other, options, now)?;
     let other = other_trace.last().expect("a trace ends with its target");
     Ok(Some(Divergence {
-        against_primary: evidence_against(trace, (witness, other), trusted),
-        against_witness: evidence_against(&other_trace, (primary, target), trusted),
+        against_primary: evidence_against(trace, witness, other, trusted),
+        against_witness: evidence_against(&other_trace, primary, target, trusted),
     }))
 }
 
@@ -85,7 +86,8 @@ fn conflicting_block(
 /// the verified block of that provider.
 fn evidence_against(
     trace: &[LightBlock],
-    (other, other_last): (&mut impl Provider, &LightBlock),
+    other: &mut impl Provider,
+    other_last: &LightBlock,
     trusted: &TrustedState,
 ) -> Vec<Action> {
     let (last, before) = trace.split_last().expect("a trace ends with its target");

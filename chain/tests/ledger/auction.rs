@@ -42,8 +42,15 @@ fn open(statement: u32, reserve: u64, collateral: Amount, period: u64) -> Auctio
 
 struct Auction(ActionChain);
 
-/// Number of an account, and its bid.
-type Bidder = (u8, u64);
+#[derive(Clone, Copy)]
+struct Bidder {
+    account: u8,
+    amount: u64,
+}
+
+fn bidder(account: u8, amount: u64) -> Bidder {
+    Bidder { account, amount }
+}
 
 impl Auction {
     fn open() -> Self {
@@ -68,9 +75,9 @@ impl Auction {
         self.0.read(&StateKey::Auction { auction: LOT }).unwrap()
     }
 
-    fn prove(&self, (bidder, amount): Bidder, [from, to]: [u64; 2]) -> (BidRange, Groth16Proof) {
-        let external = bid_context(self.0.genesis.hash(), &LOT, address(bidder)).get();
-        let bid = Bid::derive(&key(bidder), external, Units::new(amount));
+    fn prove(&self, bidder: Bidder, [from, to]: [u64; 2]) -> (BidRange, Groth16Proof) {
+        let external = bid_context(self.0.genesis.hash(), &LOT, address(bidder.account)).get();
+        let bid = Bid::derive(&key(bidder.account), external, Units::new(bidder.amount));
         let range = BidRange {
             commitment: bid.commitment(),
             from: Units::new(from),
@@ -93,15 +100,15 @@ impl Auction {
     }
 
     fn bid(&mut self, bidder: Bidder) -> Result<(), ActionError> {
-        self.run(bidder.0, self.sealed(bidder, [RESERVE, COLLATERAL]))
+        self.run(bidder.account, self.sealed(bidder, [RESERVE, COLLATERAL]))
     }
 
     fn reveal(&mut self, bidder: Bidder) -> Result<(), ActionError> {
-        let (_, proof) = self.prove(bidder, [bidder.1; 2]);
+        let (_, proof) = self.prove(bidder, [bidder.amount; 2]);
         self.run(
-            bidder.0,
+            bidder.account,
             AuctionAction::Reveal {
-                amount: units(bidder.1),
+                amount: units(bidder.amount),
                 proof,
             },
         )
@@ -110,7 +117,7 @@ impl Auction {
     fn concede(&mut self, bidder: Bidder, bound: u64) -> Result<(), ActionError> {
         let (_, proof) = self.prove(bidder, [0, bound]);
         self.run(
-            bidder.0,
+            bidder.account,
             AuctionAction::Concede {
                 bound: units(bound),
                 proof,
@@ -126,12 +133,17 @@ fn just_before(time: TimestampMs) -> TimestampMs {
 #[test]
 fn highest_revealed_bid_pays_and_losers_are_refunded() {
     let mut auction = Auction::open();
-    let bidders @ [outbid, winner, tied, hidden, absent] =
-        [(2, 20), (3, 50), (4, 50), (5, 30), (6, 70)];
+    let bidders @ [outbid, winner, tied, hidden, absent] = [
+        bidder(2, 20),
+        bidder(3, 50),
+        bidder(4, 50),
+        bidder(5, 30),
+        bidder(6, 70),
+    ];
     for bidder in &bidders[..4] {
         auction.bid(*bidder).unwrap();
     }
-    assert_eq!(auction.bid((2, 21)), Err(ActionError::BidExists));
+    assert_eq!(auction.bid(bidder(2, 21)), Err(ActionError::BidExists));
     assert_eq!(auction.reveal(outbid), Err(ActionError::WrongAuctionPhase));
     assert_eq!(
         auction.concede(outbid, 20),
@@ -139,11 +151,17 @@ fn highest_revealed_bid_pays_and_losers_are_refunded() {
     );
     auction.0.time = just_before(auction.state().bidding_end);
     auction.bid(absent).unwrap();
-    assert_eq!(auction.bid((7, 99)), Err(ActionError::WrongAuctionPhase));
+    assert_eq!(
+        auction.bid(bidder(7, 99)),
+        Err(ActionError::WrongAuctionPhase)
+    );
 
     auction.reveal(outbid).unwrap();
     assert_eq!(auction.concede(outbid, 20), Err(ActionError::NoBid));
-    assert_eq!(auction.reveal((3, 21)), Err(ActionError::InvalidProof));
+    assert_eq!(
+        auction.reveal(bidder(3, 21)),
+        Err(ActionError::InvalidProof)
+    );
     auction.reveal(winner).unwrap();
     assert_eq!(auction.reveal(tied), Err(ActionError::BidNotHighest));
     auction.concede(tied, 50).unwrap();
@@ -165,7 +183,10 @@ fn highest_revealed_bid_pays_and_losers_are_refunded() {
         auction.concede(absent, 70),
         Err(ActionError::BoundAbovePrice)
     );
-    assert_eq!(auction.concede((6, 40), 50), Err(ActionError::InvalidProof));
+    assert_eq!(
+        auction.concede(bidder(6, 40), 50),
+        Err(ActionError::InvalidProof)
+    );
     assert_eq!(
         [1, 2, 3, 4, 5, 6].map(|number| auction.0.gain(number)),
         [50, 0, -50, 0, 0, -100]
@@ -176,9 +197,9 @@ fn highest_revealed_bid_pays_and_losers_are_refunded() {
 fn bid_must_be_within_the_terms_and_cannot_be_copied() {
     let mut auction = Auction::open();
     for (sender, bid) in [
-        (3, auction.sealed((2, 20), [RESERVE, COLLATERAL])),
-        (2, auction.sealed((2, 9), [9, COLLATERAL])),
-        (2, auction.sealed((2, 101), [RESERVE, 101])),
+        (3, auction.sealed(bidder(2, 20), [RESERVE, COLLATERAL])),
+        (2, auction.sealed(bidder(2, 9), [9, COLLATERAL])),
+        (2, auction.sealed(bidder(2, 101), [RESERVE, 101])),
     ] {
         assert_eq!(auction.run(sender, bid), Err(ActionError::InvalidProof));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pyralog_chain::mempool::{
-    EvictionReason, Included, Limits, PoolTransaction, Priority, RETENTION_PERIOD, Rejection,
+    EvictionReason, Limits, NewTip, PoolTransaction, Priority, RETENTION_PERIOD, Rejection,
     RemovalReason, RemovedTransaction, Standing, Status,
 };
 use pyralog_genesis::Parameters;
@@ -396,12 +396,11 @@ impl Model {
     pub(crate) fn on_block(
         &mut self,
         now: TimestampMs,
-        (height, base_fee): (Height, Amount),
-        included: &[Included],
+        tip: &NewTip<'_>,
         accounts: &BTreeMap<Address, AccountState>,
     ) -> Vec<RemovedTransaction> {
         self.evict_expired(now);
-        let mut left = self.apply_tip((height, base_fee), included, accounts);
+        let mut left = self.apply_tip(tip, accounts);
         left.extend(self.make_room(None).unwrap());
         self.record_removed(now, &left);
         left
@@ -410,8 +409,7 @@ impl Model {
     pub(crate) fn on_reorg(
         &mut self,
         now: TimestampMs,
-        tip: (Height, Amount),
-        included: &[Included],
+        tip: &NewTip<'_>,
         given_back: &[PoolTransaction],
         accounts: &BTreeMap<Address, AccountState>,
     ) -> (Vec<RemovedTransaction>, Vec<ModelResult>) {
@@ -419,7 +417,7 @@ impl Model {
         for checked in given_back {
             self.past.remove(&checked.id());
         }
-        let mut left = self.apply_tip(tip, included, accounts);
+        let mut left = self.apply_tip(tip, accounts);
         self.record_removed(now, &left);
         let mut answers = Vec::new();
         for checked in given_back {
@@ -434,13 +432,12 @@ impl Model {
 
     fn apply_tip(
         &mut self,
-        (height, base_fee): (Height, Amount),
-        included: &[Included],
+        tip: &NewTip<'_>,
         accounts: &BTreeMap<Address, AccountState>,
     ) -> Vec<RemovedTransaction> {
-        (self.height, self.base_fee) = (height, base_fee);
+        (self.height, self.base_fee) = (tip.height, tip.base_fee);
         let mut left = Vec::new();
-        for one in included {
+        for one in tip.included {
             let (id, height) = (one.id, one.height);
             left.push(RemovedTransaction {
                 id,
@@ -474,7 +471,7 @@ impl Model {
             .pending
             .iter()
             .map(|one| (one.transaction.body().valid_until, one.arrival))
-            .filter(|(valid_until, _)| *valid_until <= height)
+            .filter(|(valid_until, _)| *valid_until <= tip.height)
             .collect();
         expired.sort_unstable();
         for (valid_until, arrival) in expired {

@@ -271,9 +271,8 @@ impl Run {
         });
         let touched = self.changed_accounts(&before);
         let now = TimestampMs::new(self.now);
-        let at = (Height::new(height), next);
-        let expected = self.model.on_block(now, at, &all, &self.ledger.accounts);
         let tip = tip(height, next, &all, &touched);
+        let expected = self.model.on_block(now, &tip, &self.ledger.accounts);
         let left = self.pool.on_block(now, &tip, &self.ledger).unwrap();
         seen.count_removed(&left);
         assert_eq!(left, expected);
@@ -342,10 +341,9 @@ impl Run {
             changed_accounts
         };
         let now = TimestampMs::new(self.now);
-        let at = (Height::new(height), next);
-        let accounts = &self.ledger.accounts;
-        let (left, answers) = self.model.on_reorg(now, at, &all, &given_back, accounts);
         let tip = tip(height, next, &all, &touched);
+        let accounts = &self.ledger.accounts;
+        let (left, answers) = self.model.on_reorg(now, &tip, &given_back, accounts);
         let done = self
             .pool
             .on_reorg(now, &tip, given_back, &self.ledger)

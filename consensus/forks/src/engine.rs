@@ -374,8 +374,7 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
                 head,
                 justified,
             } => {
-                self.peers
-                    .on_status(from, (final_height, &head), &context)?;
+                self.peers.on_status(from, final_height, &head, &context)?;
                 effects.extend(
                     self.slot_signatures
                         .on_header(&head, &self.liable_heights(), &context)
@@ -609,12 +608,8 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
         };
         self.peers.request_headers(&context, effects);
         let is_executing = |id: &BlockId| self.executing.contains_key(id);
-        self.peers.request_blocks(
-            (&self.settings, &self.tree, now.tick),
-            (self.head.weight, attested),
-            is_executing,
-            effects,
-        );
+        self.peers
+            .request_blocks(&context, self.head.weight, attested, is_executing, effects);
     }
 
     fn status(&self) -> Option<Message> {

@@ -207,7 +207,8 @@ impl<P: Copy + Ord> Peers<P> {
     pub(crate) fn on_status<V: Verifier>(
         &mut self,
         from: P,
-        (final_height, head): (Height, &Header),
+        final_height: Height,
+        head: &Header,
         context: &Context<'_, V>,
     ) -> Result<(), Violation> {
         let Some(peer) = self.peers.get_mut(&from) else {
@@ -315,13 +316,15 @@ impl<P: Copy + Ord> Peers<P> {
 
     /// Requests the next block of each branch that is heavier than the head, or has one of the `attested`
     /// blocks.
-    pub(crate) fn request_blocks(
+    pub(crate) fn request_blocks<V>(
         &mut self,
-        (settings, tree, now): (&Settings, &BlockTree, Tick),
-        (head, attested): (Weight, &BTreeSet<BlockId>),
+        context: &Context<'_, V>,
+        head: Weight,
+        attested: &BTreeSet<BlockId>,
         is_executing: impl Fn(&BlockId) -> bool,
         effects: &mut Vec<Effect<P>>,
     ) {
+        let (settings, tree, now) = (context.settings, context.tree, context.now.tick);
         let requests = self.peers.values().filter_map(|peer| peer.block_request);
         let recent = requests.filter(|(_, at)| now < at.after(HEDGE_DELAY));
         let mut recent: BTreeSet<BlockId> = recent.map(|(block, _)| block).collect();

@@ -607,8 +607,8 @@ impl HeightState {
 
     fn certify(&self, kind: VoteKind, round: Round, value: BlockId) -> QuorumCertificate {
         let vote_of = |voter: &Address| self.votes.vote_of(kind, round, voter);
-        let what = (self.height, round, value);
-        QuorumCertificate::assemble(kind, what, vote_of, &self.validators)
+
+        QuorumCertificate::assemble(kind, self.height, round, value, vote_of, &self.validators)
     }
 
     /// Finalizes the block of this certificate.

@@ -382,7 +382,9 @@ impl<R: Rules> HeightState<R> {
         if R::is_committed(&self.validators, self.tally.ack_power(ack)) {
             let quorum = QuorumCertificate::assemble(
                 VoteKind::Precommit,
-                (self.height, ack.round, block),
+                self.height,
+                ack.round,
+                block,
                 |validator| self.tally.ack_of(validator),
                 &self.validators,
             );

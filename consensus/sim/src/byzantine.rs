@@ -301,7 +301,8 @@ impl Context<'_> {
         &self,
         who: usize,
         kind: VoteKind,
-        (height, round): (Height, Round),
+        height: Height,
+        round: Round,
         value: VotedValue,
     ) -> Vote {
         let statement = Statement::Vote {
@@ -320,19 +321,20 @@ impl Context<'_> {
         }
     }
 
-    fn vote(&self, kind: VoteKind, position: (Height, Round), value: VotedValue) -> Vote {
-        self.vote_by(self.validator, kind, position, value)
+    fn vote(&self, kind: VoteKind, height: Height, round: Round, value: VotedValue) -> Vote {
+        self.vote_by(self.validator, kind, height, round, value)
     }
 
     /// Creates the same vote for another block.
     fn revote(&self, vote: &Vote, value: BlockId) -> Vote {
-        self.vote(vote.kind, (vote.height, vote.round), Some(value))
+        self.vote(vote.kind, vote.height, vote.round, Some(value))
     }
 
     /// Creates a proposal with a valid signature, regardless of whose turn it is.
     fn proposal(
         &self,
-        (height, round): (Height, Round),
+        height: Height,
+        round: Round,
         value: BlockId,
         valid_round: Option<Round>,
     ) -> SignedProposal {
@@ -355,8 +357,7 @@ impl Context<'_> {
 
     /// Creates a proposal of another block in the same round.
     fn repropose(&self, proposal: &SignedProposal, value: BlockId) -> SignedProposal {
-        let position = (proposal.height, proposal.round);
-        self.proposal(position, value, proposal.valid_round)
+        self.proposal(proposal.height, proposal.round, value, proposal.valid_round)
     }
 
     /// Returns the id of a block that does not exist.

@@ -179,7 +179,8 @@ impl Network {
     /// Reports whether the script delivers a message.
     pub(crate) fn script_allows(
         &mut self,
-        (from, to): (ProcessId, ProcessId),
+        from: ProcessId,
+        to: ProcessId,
         MessageInfo { height, round, .. }: MessageInfo,
     ) -> bool {
         let Some(script) = &mut self.script else {
@@ -203,7 +204,8 @@ impl Network {
     pub(crate) fn transmit(
         &mut self,
         now: Moment,
-        (from, to): (ProcessId, ProcessId),
+        from: ProcessId,
+        to: ProcessId,
         info: MessageInfo,
         coverage: &mut Coverage,
     ) -> Arrivals {
@@ -289,7 +291,7 @@ impl ActiveFault {
                     height: info.height,
                 };
                 let lone = LoneValidators::draw(in_flight.count, &mut Rng::new(seed, stream));
-                (lone.drops((from, to), info), FaultKind::LoneDecision)
+                (lone.drops(from, to, info), FaultKind::LoneDecision)
             }
             Self::Cut {
                 from: one,
@@ -339,7 +341,7 @@ impl LoneValidators {
         }
     }
 
-    fn drops(&self, (from, to): (ProcessId, ProcessId), info: MessageInfo) -> bool {
+    fn drops(&self, from: ProcessId, to: ProcessId, info: MessageInfo) -> bool {
         let (from, to, round) = (from.get(), to.get(), info.round);
         match info.kind {
             MessageKind::Prevote if round < self.round => to != self.preparer,
@@ -362,12 +364,13 @@ mod tests {
         Network::new(Seed::new(3), 3, delay, false)
     }
 
-    const LINK: (ProcessId, ProcessId) = (ProcessId::new(0), ProcessId::new(1));
+    const FROM: ProcessId = ProcessId::new(0);
+    const TO: ProcessId = ProcessId::new(1);
 
     fn arrivals(network: &mut Network, coverage: &mut Coverage) -> Vec<Arrivals> {
         let moments = (0..200).map(|at| Moment::new(at * 20));
         moments
-            .map(|now| network.transmit(now, LINK, MessageInfo::default(), coverage))
+            .map(|now| network.transmit(now, FROM, TO, MessageInfo::default(), coverage))
             .collect()
     }
 
@@ -388,7 +391,7 @@ mod tests {
     fn faults_have_effects_that_are_counted_until_they_end() {
         let (percent, scope) = (50, Scope::Everyone);
         let span = Span::new(5_000);
-        let one = Group::of(LINK.0);
+        let one = Group::of(FROM);
         let active_faults = [
             (Action::Lose { percent, scope }, FaultKind::Loss),
             (Action::Duplicate { percent }, FaultKind::Duplication),
@@ -429,8 +432,13 @@ mod tests {
         let mut passed = 0;
         for _ in 0..100 {
             assert!(network.repartition(0));
-            let (first, _) =
-                network.transmit(Moment::new(0), LINK, MessageInfo::default(), &mut coverage);
+            let (first, _) = network.transmit(
+                Moment::new(0),
+                FROM,
+                TO,
+                MessageInfo::default(),
+                &mut coverage,
+            );
             passed += u64::from(first.is_some());
         }
         assert!((20..80).contains(&passed), "{passed}");

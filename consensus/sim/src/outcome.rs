@@ -121,7 +121,9 @@ impl Measurements {
 
     pub(crate) fn record_decision(
         &mut self,
-        (height, round, block): (Height, Round, BlockId),
+        height: Height,
+        round: Round,
+        block: BlockId,
         now: Moment,
     ) {
         // The build time of blocks by Byzantine validators may be unknown.
@@ -141,7 +143,9 @@ impl Measurements {
 impl Outcome {
     pub(crate) fn new(
         trace: &Trace<'_>,
-        (height, end, healed): (Height, Moment, Span),
+        height: Height,
+        end: Moment,
+        healed: Span,
         coverage: Coverage,
         tally: Measurements,
     ) -> Self {

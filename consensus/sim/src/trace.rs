@@ -37,7 +37,7 @@ impl<'a> Trace<'a> {
     }
 
     /// Adds an event to the hash.
-    pub(crate) fn record(&mut self, at: Moment, (tag, who, digest): (u8, usize, u64)) {
+    pub(crate) fn record(&mut self, at: Moment, tag: u8, who: usize, digest: u64) {
         let mut bytes = [0; 25];
         bytes[..8].copy_from_slice(&at.get().to_le_bytes());
         bytes[8..16].copy_from_slice(&digest.to_le_bytes());

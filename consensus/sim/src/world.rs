@@ -312,7 +312,9 @@ impl<'a, P: Protocol> World<'a, P> {
         let healed = self.faults_ended.map(|(since, _)| self.now.since(since));
         Outcome::new(
             &self.trace,
-            (height, self.now, healed.unwrap_or_default()),
+            height,
+            self.now,
+            healed.unwrap_or_default(),
             std::mem::take(&mut self.coverage),
             std::mem::take(&mut self.measurements),
         )
@@ -328,7 +330,7 @@ impl<'a, P: Protocol> World<'a, P> {
     }
 
     fn heal(&mut self) {
-        self.trace.record(self.now, (9, 0, 0));
+        self.trace.record(self.now, 9, 0, 0);
         self.trace.log(self.now, || "all faults end".to_owned());
         self.network.heal();
         for index in 0..self.processes.len() {
@@ -361,7 +363,7 @@ impl<'a, P: Protocol> World<'a, P> {
     }
 
     fn on_transaction(&mut self) {
-        self.trace.record(self.now, (8, 0, 0));
+        self.trace.record(self.now, 8, 0, 0);
         for index in 0..self.processes.len() {
             let who = ProcessId::new(index);
             if let Some(running) = &mut self.processes[index].running

@@ -177,8 +177,15 @@ pub(crate) fn from_malachite_polka(
     };
     let votes: Vec<Vote> = theirs.polka_signatures.iter().map(vote).collect();
     let vote_of = |voter: &Address| votes.iter().find(|vote| vote.validator == *voter);
-    let what = (height, round, theirs.value_id);
-    QuorumCertificate::assemble(VoteKind::Prevote, what, vote_of, validators)
+
+    QuorumCertificate::assemble(
+        VoteKind::Prevote,
+        height,
+        round,
+        theirs.value_id,
+        vote_of,
+        validators,
+    )
 }
 
 /// Converts a quorum of prevotes to Malachite's form.

@@ -75,7 +75,9 @@ pub(crate) fn quorum_certificate(kind: VoteKind, seeds: &[u8]) -> QuorumCertific
         .collect();
     QuorumCertificate::assemble(
         kind,
-        (HEIGHT, Round::FIRST, VALUE),
+        HEIGHT,
+        Round::FIRST,
+        VALUE,
         |voter| votes.iter().find(|vote| vote.validator == *voter),
         &validators(),
     )

@@ -443,7 +443,8 @@ mod tests {
     fn accept(
         filter: &mut ConnectionFilter,
         id: u8,
-        (subnet, last): (u8, u8),
+        subnet: u8,
+        last: u8,
     ) -> Result<(), RejectReason> {
         let ip = IpAddr::from([10, 0, subnet, last]);
         filter.check_host(ip)?;
@@ -466,30 +467,30 @@ mod tests {
         let exempt = BTreeSet::from([Host::of([10, 0, 0, 9].into())]);
         let mut filter = connection_filter(PeerStore::default(), exempt);
         filter.limits.inbound_max = 9;
-        accept(&mut filter, 1, (0, 1)).unwrap();
-        accept(&mut filter, 2, (0, 1)).unwrap();
-        let third = accept(&mut filter, 3, (0, 1));
+        accept(&mut filter, 1, 0, 1).unwrap();
+        accept(&mut filter, 2, 0, 1).unwrap();
+        let third = accept(&mut filter, 3, 0, 1);
         assert!(matches!(third, Err(RejectReason::TooManyFromHost(_))));
-        accept(&mut filter, 4, (0, 2)).unwrap();
-        let fourth = accept(&mut filter, 5, (0, 3));
+        accept(&mut filter, 4, 0, 2).unwrap();
+        let fourth = accept(&mut filter, 5, 0, 3);
         assert!(matches!(fourth, Err(RejectReason::TooManyFromSubnet(_))));
-        accept(&mut filter, 6, (0, 9)).unwrap();
+        accept(&mut filter, 6, 0, 9).unwrap();
     }
 
     #[test]
     fn newcomer_replaces_a_connection_from_the_most_crowded_subnet() {
         let mut filter = connection_filter(PeerStore::default(), BTreeSet::new());
-        accept(&mut filter, 1, (0, 1)).unwrap();
-        accept(&mut filter, 2, (0, 1)).unwrap();
-        accept(&mut filter, 3, (0, 2)).unwrap();
-        accept(&mut filter, 4, (1, 1)).unwrap();
+        accept(&mut filter, 1, 0, 1).unwrap();
+        accept(&mut filter, 2, 0, 1).unwrap();
+        accept(&mut filter, 3, 0, 2).unwrap();
+        accept(&mut filter, 4, 1, 1).unwrap();
         let evicted = (peer_id_to_libp2p(peer(3)), ConnectionId::new_unchecked(3));
         assert_eq!(filter.evicted, [evicted]);
         // Subnets 0 and 1 have two and one: a second one from subnet 1 improves nothing.
-        let rejected = accept(&mut filter, 5, (1, 2));
+        let rejected = accept(&mut filter, 5, 1, 2);
         assert!(matches!(rejected, Err(RejectReason::TooMany(_))));
-        accept(&mut filter, 6, (2, 1)).unwrap();
-        let rejected = accept(&mut filter, 7, (3, 1));
+        accept(&mut filter, 6, 2, 1).unwrap();
+        let rejected = accept(&mut filter, 7, 3, 1);
         assert!(matches!(rejected, Err(RejectReason::TooMany(_))));
         assert_eq!(filter.connections.len(), 3);
     }

@@ -74,12 +74,12 @@ impl Account {
     /// Signs one more transaction with transfers, after all signed ones.
     pub(super) fn sign(&mut self, actions: Vec<Action>, terms: SigningContext) {
         let compute = transfer_compute(&actions);
-        self.sign_with_compute((actions, compute), terms);
+        self.sign_with_compute(actions, compute, terms);
     }
 
-    fn sign_with_compute(&mut self, actions: (Vec<Action>, Compute), terms: SigningContext) {
+    fn sign_with_compute(&mut self, actions: Vec<Action>, compute: Compute, terms: SigningContext) {
         let nonce = self.nonce + self.signed.len() as u64;
-        let transaction = sign_with_compute(&self.key, Nonce::new(nonce), actions, terms);
+        let transaction = sign_with_compute(&self.key, Nonce::new(nonce), actions, compute, terms);
         let text = Hex(transaction).to_string();
         self.signed.push_back(text.into_boxed_str());
     }
@@ -144,7 +144,7 @@ impl Accounts {
                             match table.map(|table| table.insert(addresses[number * share + index]))
                             {
                                 Some((action, compute)) => {
-                                    account.sign_with_compute((vec![action], compute), terms);
+                                    account.sign_with_compute(vec![action], compute, terms);
                                 }
                                 None => account.sign(vec![Action::Transfer { to, amount }], terms),
                             }
@@ -228,14 +228,15 @@ pub(super) fn sign_transaction(
     terms: SigningContext,
 ) -> Transaction {
     let compute = transfer_compute(&actions);
-    sign_with_compute(key, nonce, (actions, compute), terms)
+    sign_with_compute(key, nonce, actions, compute, terms)
 }
 
 /// Signs a transaction with these actions and this compute limit.
 pub(super) fn sign_with_compute(
     key: &SecretKey,
     nonce: Nonce,
-    (actions, compute_max): (Vec<Action>, Compute),
+    actions: Vec<Action>,
+    compute_max: Compute,
     terms: SigningContext,
 ) -> Transaction {
     let body = TransactionBody {

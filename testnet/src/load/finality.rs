@@ -61,7 +61,8 @@ pub(super) async fn measure_finality(
     targets: &[Target],
     seen: &[ReportedBlocks],
     mut taken: Vec<AcceptedTransfer>,
-    (from, to): (Instant, Instant),
+    from: Instant,
+    to: Instant,
 ) -> Result<Finality, LoadError> {
     let heights = heights(seen)?;
     let mut finals = Finality {

@@ -75,7 +75,8 @@ impl InsertTable {
         let transaction = sign_with_compute(
             &owner,
             nonce,
-            (vec![action(&name, &command)], CREATE_COMPUTE),
+            vec![action(&name, &command)],
+            CREATE_COMPUTE,
             context,
         );
         client.submit_transaction(Hex(transaction)).await?;

@@ -95,7 +95,7 @@ impl<'a> Senders<'a> {
         }
         let ends = ends.zip(traffic::read_received_bytes(&listening).await);
         let from = from.into_std();
-        let finals = measure_finality(self.targets, &seen, taken, (from, from + measured)).await?;
+        let finals = measure_finality(self.targets, &seen, taken, from, from + measured).await?;
         Ok(PhaseMeasurement {
             name: name.to_owned(),
             time: measured,

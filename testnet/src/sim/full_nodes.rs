@@ -68,9 +68,13 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
 impl fmt::Display for NodeSweepReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = format!("{}, complete nodes", self.engine);
-        let seeds = (self.first, self.seeds);
+
         let validators = usize::from(self.validators);
-        writeln!(f, "{}", heading(&what, validators, seeds, self.time))?;
+        writeln!(
+            f,
+            "{}",
+            heading(&what, validators, self.first, self.seeds, self.time)
+        )?;
         let Outcome {
             heights,
             restarts,

@@ -105,7 +105,8 @@ impl<T, E> Work<T, E> {
 pub(super) fn heading(
     what: &str,
     validators: usize,
-    (first, seeds): (Seed, u64),
+    first: Seed,
+    seeds: u64,
     time: Duration,
 ) -> String {
     let plural = if seeds == 1 { "" } else { "s" };

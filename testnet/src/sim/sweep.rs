@@ -74,11 +74,7 @@ impl fmt::Display for EngineSweepReport {
             time,
             totals,
         } = self;
-        writeln!(
-            f,
-            "{}",
-            heading(engine, *validators, (*first, *seeds), *time)
-        )?;
+        writeln!(f, "{}", heading(engine, *validators, *first, *seeds, *time))?;
         writeln!(
             f,
             "  events                             {:>12}",

@@ -59,7 +59,8 @@ impl Bank {
     pub(crate) fn next_transaction(
         &mut self,
         client: u8,
-        (genesis, store): (&Genesis, &Store),
+        genesis: &Genesis,
+        store: &Store,
         rng: &mut TestRng,
     ) -> Option<Transaction> {
         let sent = self.sent.entry(client).or_default();

@@ -246,7 +246,7 @@ impl<E: Engine> Node<E> {
         let statement = statement.map(|(_, statement)| statement);
         let durable = self.store.height();
         let journal = &running.journal;
-        journal.check((message, statement), &self.logs, durable, self.is_amnesiac)?;
+        journal.check(message, statement, &self.logs, durable, self.is_amnesiac)?;
         self.signed_heights
             .extend(statement.map(|statement| statement.height()));
         self.signed_heights.retain(|height| *height > durable);

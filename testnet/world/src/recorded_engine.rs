@@ -148,7 +148,8 @@ impl Journal {
     /// height, and only forwards messages that others signed.
     pub(crate) fn check(
         &self,
-        (sent, own): (&Message, Option<Statement>),
+        sent: &Message,
+        own: Option<Statement>,
         logs: &[DurableLog],
         durable: Height,
         is_sealed: bool,

@@ -3,7 +3,7 @@
 mod forks;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::AddAssign;
+use std::ops::{AddAssign, Range};
 
 use pyralog_chain::Application;
 use pyralog_consensus::Engine;
@@ -41,11 +41,11 @@ const SQL_SPAN: Micros = 1_300_000;
 /// it.
 const GOSSIP_LOSS_PERCENT: u64 = 30;
 /// Minimum and maximum delay of a message without faults.
-const LINK_SPAN: (Micros, Micros) = (500, 8_000);
+const LINK_SPAN: Range<Micros> = 500..8_000;
 /// Minimum and maximum time of the ledger for a block.
-const LEDGER_SPAN: (Micros, Micros) = (200, 6_000);
+const LEDGER_SPAN: Range<Micros> = 200..6_000;
 /// Minimum and maximum time until a final block is durable.
-const DISK_SPAN: (Micros, Micros) = (1_000, 15_000);
+const DISK_SPAN: Range<Micros> = 1_000..15_000;
 
 /// Maximum number of nodes. Too high: a run takes minutes; above 63, the sides of a
 /// partition do not fit into the number that draws them.
@@ -376,7 +376,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         let store = &self.nodes[self.chance.index(self.nodes.len())].store;
         let Some(transaction) =
             self.bank
-                .next_transaction(client, (&self.genesis, store), &mut self.chance)
+                .next_transaction(client, &self.genesis, store, &mut self.chance)
         else {
             return Ok(());
         };
@@ -422,7 +422,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.outcome.lost += 1;
                 continue;
             }
-            let at = self.now + self.chance.between(LINK_SPAN.0, LINK_SPAN.1);
+            let at = self.now + self.chance.between(LINK_SPAN.start, LINK_SPAN.end);
             self.schedule_at(other, at, NodeEvent::Submit(Box::new(transaction.clone())));
         }
         self.submit(who, transaction)
@@ -491,8 +491,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         self.queue.insert((at, self.count), (who, life, item));
     }
 
-    fn schedule_after(&mut self, who: usize, (low, high): (Micros, Micros), event: Event) {
-        let at = self.now + self.chance.between(low, high);
+    fn schedule_after(&mut self, who: usize, span: Range<Micros>, event: Event) {
+        let at = self.now + self.chance.between(span.start, span.end);
         self.schedule_at(who, at, NodeEvent::Handle(event));
     }
 
@@ -679,7 +679,8 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 has_pending,
             },
         );
-        let span = self.chance.between(DISK_SPAN.0, DISK_SPAN.1) * self.nodes[who].disk_factor;
+        let span =
+            self.chance.between(DISK_SPAN.start, DISK_SPAN.end) * self.nodes[who].disk_factor;
         let Some(running) = &mut self.nodes[who].running else {
             return;
         };
@@ -763,7 +764,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 if let NetworkMessage::Consensus(message) = &message {
                     self.safety_checker.record_prevote(message);
                 }
-                let at = self.now + delay + self.chance.between(LINK_SPAN.0, LINK_SPAN.1);
+                let at = self.now + delay + self.chance.between(LINK_SPAN.start, LINK_SPAN.end);
                 let message = Box::new(message);
                 self.schedule_at(other, at, NodeEvent::Receive { from: own, message });
             }

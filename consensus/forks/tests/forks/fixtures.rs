@@ -96,7 +96,8 @@ pub(crate) fn at(millis: u64) -> Now {
 
 /// Returns an empty block. Blocks that differ in `salt` have different ids.
 pub(crate) fn block(
-    (height, parent): (Height, BlockId),
+    height: Height,
+    parent: BlockId,
     time: TimestampMs,
     proposer: Address,
     seal: Seal,

@@ -75,7 +75,8 @@ impl Node {
         let seal = next_seal(self.consensus.mining().unwrap(), previous, height, time);
         let parent = parent.map_or(BlockId::ZERO, Header::id);
         block(
-            (height, parent),
+            height,
+            parent,
             time,
             pyralog_primitives::Address::new([miner; 20]),
             Seal::Work(seal),

@@ -456,7 +456,8 @@ impl Network {
         let process = &mut self.processes[index];
         let height = Height::new((process.chain.len() + draft.branch.len() + 1) as u64);
         let mut block = block(
-            (height, draft.parent),
+            height,
+            draft.parent,
             draft.time,
             process.key.address(),
             draft.seal,

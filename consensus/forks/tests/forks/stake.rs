@@ -215,7 +215,8 @@ fn slot_header(network: &Network, slots: &Slots, parent: &Header) -> Header {
         .find(|time| slot_proposer(slots, &network.validators, *time).key == key(0))
         .unwrap();
     let mut header = block(
-        (parent.height.next().unwrap(), parent.id()),
+        parent.height.next().unwrap(),
+        parent.id(),
         time,
         key(0).address(),
         Seal::Empty,

@@ -44,7 +44,7 @@ fn messages_of_other_engines_are_ignored() {
         messages.extend([
             Message::Vote(council.vote(seat, VoteKind::Prevote, 0, BLOCK)),
             Message::Vote(council.vote(seat, VoteKind::Precommit, 0, None)),
-            Message::Vote(council.vote_at(seat, VoteKind::Prevote, NEXT_HEIGHT, (0, BLOCK))),
+            Message::Vote(council.vote_at(seat, VoteKind::Prevote, NEXT_HEIGHT, 0, BLOCK)),
             Message::ViewChange {
                 view_change: council.view_change(seat, 1, None),
                 quorum_certificate: None,
@@ -70,7 +70,7 @@ fn only_the_first_leader_proposes_in_the_first_term() {
 fn early_acknowledgements_decide_the_next_height() {
     let mut council = started(3);
     for seat in [0, 2] {
-        let ack = council.vote_at(seat, VoteKind::Precommit, NEXT_HEIGHT, (0, BLOCK));
+        let ack = council.vote_at(seat, VoteKind::Precommit, NEXT_HEIGHT, 0, BLOCK);
         council.deliver_to(1, Message::Vote(ack));
     }
     council.deliver_all();
@@ -125,7 +125,7 @@ fn memory_is_bounded_under_a_flood() {
             );
             council.deliver_to(0, council.proposal(seat, term, BLOCK, None));
             for height in [HEIGHT, NEXT_HEIGHT] {
-                let ack = council.vote_at(seat, VoteKind::Precommit, height, (term, BLOCK));
+                let ack = council.vote_at(seat, VoteKind::Precommit, height, term, BLOCK);
                 council.deliver_to(0, Message::Vote(ack));
             }
             assert!(council.seats[0].engine.message_count() <= <Raft>::message_count_max(5));

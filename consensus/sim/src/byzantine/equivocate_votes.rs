@@ -41,8 +41,6 @@ impl Strategy for EquivocateVotes {
 }
 
 fn both_votes(vote: &Vote, value: BlockId, context: &Context<'_>) -> [Message; 2] {
-    [VoteKind::Prevote, VoteKind::Precommit].map(|kind| {
-        let position = (vote.height, vote.round);
-        Message::Vote(context.vote(kind, position, Some(value)))
-    })
+    [VoteKind::Prevote, VoteKind::Precommit]
+        .map(|kind| Message::Vote(context.vote(kind, vote.height, vote.round, Some(value))))
 }

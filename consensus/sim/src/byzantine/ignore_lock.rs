@@ -92,9 +92,9 @@ impl Strategy for IgnoreLock {
 
     fn on_wake_up(&mut self, context: &mut Context<'_>) -> Vec<Envelope> {
         let rounds = self.rounds.iter_mut();
-        let messages = rounds.flat_map(|(position, heard)| {
+        let messages = rounds.flat_map(|(&(height, round), heard)| {
             heard.decide_vote();
-            heard.messages_to_send(*position, context)
+            heard.messages_to_send(height, round, context)
         });
         let messages: Vec<Message> = messages.collect();
         if !messages.is_empty() {
@@ -127,7 +127,8 @@ impl RoundState {
 
     fn messages_to_send(
         &mut self,
-        position: (Height, Round),
+        height: Height,
+        round: Round,
         context: &Context<'_>,
     ) -> Vec<Message> {
         let mut messages = Vec::new();
@@ -135,11 +136,11 @@ impl RoundState {
             return messages;
         }
         if self.has_view_change {
-            messages.push(view_change(position, context));
+            messages.push(view_change(height, round, context));
         }
         if let Some(value) = self.voted {
             for kind in [VoteKind::Prevote, VoteKind::Precommit] {
-                messages.push(Message::Vote(context.vote(kind, position, value)));
+                messages.push(Message::Vote(context.vote(kind, height, round, value)));
             }
         }
         self.send_count += u32::from(!messages.is_empty());
@@ -148,7 +149,7 @@ impl RoundState {
 }
 
 /// Creates a view change to a round without a prepared block.
-fn view_change((height, round): (Height, Round), context: &Context<'_>) -> Message {
+fn view_change(height: Height, round: Round, context: &Context<'_>) -> Message {
     let prepared = None;
     let statement = Statement::ViewChange {
         height,

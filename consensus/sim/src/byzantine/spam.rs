@@ -71,20 +71,25 @@ impl Spam {
                 let height = Height::new(context.height.get() + context.rng.below(1_000));
                 let round = Round::new(small(context.rng.below(1_000)));
                 let value = Some(context.random_block_id());
-                Some(Message::Vote(context.vote(kind, (height, round), value)))
+                Some(Message::Vote(context.vote(kind, height, round, value)))
             }
             3 => Some(view_change(context)),
             4 => {
                 let outsider = context.keyring.outsider();
-                let position = (context.height, self.round);
-                Some(Message::Vote(
-                    context.vote_by(outsider, kind, position, self.value),
-                ))
+
+                Some(Message::Vote(context.vote_by(
+                    outsider,
+                    kind,
+                    context.height,
+                    self.round,
+                    self.value,
+                )))
             }
             // A nil vote in the current round, which honest PBFT validators never send.
             5 => Some(Message::Vote(context.vote(
                 kind,
-                (context.height, self.round),
+                context.height,
+                self.round,
                 None,
             ))),
             _ => return Some(out_of_turn(context)),
@@ -107,7 +112,7 @@ fn out_of_turn(context: &mut Context<'_>) -> (Message, Option<Arc<Block>>) {
     context.created_blocks.push(Arc::clone(&block));
     let round = Round::new(small(context.rng.below(5)));
     let proposal = Proposal {
-        signed_proposal: context.proposal((context.height, round), block.id, None),
+        signed_proposal: context.proposal(context.height, round, block.id, None),
         justification: None,
     };
     (Message::Proposal(proposal), Some(block))

@@ -226,7 +226,8 @@ pub(crate) fn check_honest_not_accused(
 /// thirds of the voting power, the accused ones must have at least a third. If both blocks were
 /// decided in the same round, only equivocation counts.
 pub(crate) fn check_accountability(
-    (height, rounds): (Height, [Round; 2]),
+    height: Height,
+    rounds: [Round; 2],
     faulty: &[Address],
     accused: &BTreeMap<Address, Vec<ProvableFault>>,
     validators: &ValidatorSet,

@@ -18,7 +18,8 @@ impl AgreementMonitor {
     pub(crate) fn check(
         &mut self,
         who: usize,
-        (height, round): (Height, Round),
+        height: Height,
+        round: Round,
         block: BlockId,
     ) -> Result<(), (Round, BrokenInvariant)> {
         let decided = self.decided.entry(height);

@@ -13,7 +13,9 @@ use super::{BrokenInvariant, Invariant};
 pub(crate) fn check_certificate(
     who: usize,
     certificate: &Certificate,
-    (genesis, rule, validators): (GenesisHash, FinalityRule, &ValidatorSet),
+    genesis: GenesisHash,
+    rule: FinalityRule,
+    validators: &ValidatorSet,
     verifier: &impl Verifier,
 ) -> Result<(), BrokenInvariant> {
     let height = certificate.height();

@@ -105,7 +105,8 @@ impl EvidenceMonitor {
 pub(crate) fn missing_evidence_violation(
     who: usize,
     faulty: usize,
-    (height, round): (Height, Round),
+    height: Height,
+    round: Round,
 ) -> BrokenInvariant {
     let what = format!(
         "validator {who} did not report that validator {faulty} double-voted at height {height}, \

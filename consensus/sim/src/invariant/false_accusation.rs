@@ -13,7 +13,8 @@ pub(crate) fn check_evidence(
     who: usize,
     evidence: &Evidence,
     is_honest: impl Fn(usize) -> bool,
-    (genesis, keyring): (GenesisHash, &Keyring),
+    genesis: GenesisHash,
+    keyring: &Keyring,
 ) -> Result<(), BrokenInvariant> {
     let broken = |what: String| Err(BrokenInvariant::new(Invariant::FalseAccusation, what));
     let accused = keyring.find(&evidence.accused());

@@ -10,7 +10,8 @@ use crate::packet::short_id;
 pub(crate) fn check_validity(
     who: usize,
     block: &Block,
-    (height, tip): (Height, BlockId),
+    height: Height,
+    tip: BlockId,
 ) -> Result<(), BrokenInvariant> {
     if block.is_valid(height, tip) {
         return Ok(());

@@ -19,7 +19,7 @@ impl<E: Engine> Council<E> {
         round: u32,
         value: impl Into<VotedValue>,
     ) -> Vote {
-        self.vote_at(seat, kind, HEIGHT, (round, value))
+        self.vote_at(seat, kind, HEIGHT, round, value)
     }
 
     /// Signs a vote at any height.
@@ -28,7 +28,8 @@ impl<E: Engine> Council<E> {
         at: usize,
         kind: VoteKind,
         height: Height,
-        (round, value): (u32, impl Into<VotedValue>),
+        round: u32,
+        value: impl Into<VotedValue>,
     ) -> Vote {
         let (round, value) = (Round::new(round), value.into());
         let bytes = SignBytes::vote(GENESIS, kind, height, round, value);
@@ -100,7 +101,9 @@ impl<E: Engine> Council<E> {
         let votes: Vec<Vote> = seats.iter().map(vote).collect();
         QuorumCertificate::assemble(
             VoteKind::Prevote,
-            (HEIGHT, Round::new(round), value),
+            HEIGHT,
+            Round::new(round),
+            value,
             |voter| votes.iter().find(|vote| vote.validator == *voter),
             &self.validators,
         )

@@ -59,7 +59,7 @@ impl<P: Protocol> World<'_, P> {
         let (block, round) = (certificate.block_id(), certificate.round());
         let Err((first, broken)) = self
             .agreement_monitor
-            .check(validator, (height, round), block)
+            .check(validator, height, round, block)
         else {
             return;
         };
@@ -69,8 +69,8 @@ impl<P: Protocol> World<'_, P> {
             .filter(|validator| !self.is_honest(*validator))
             .map(|validator| self.keyring.address(validator))
             .collect();
-        let position = (height, [first, round]);
-        let named = check_accountability(position, &faulty, &accused, &validators);
+
+        let named = check_accountability(height, [first, round], &faulty, &accused, &validators);
         self.check(named);
         self.check(Err(broken));
         let accused = accused.into_iter().filter_map(|(address, charges)| {

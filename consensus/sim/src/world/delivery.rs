@@ -78,13 +78,13 @@ impl<P: Protocol> World<'_, P> {
 
     fn send_to(&mut self, from: ProcessId, to: ProcessId, packet: &Arc<Packet>) {
         self.measurements.count_message();
-        let (link, info) = ((from, to), packet.info());
-        if !self.network.script_allows(link, info) {
+        let info = packet.info();
+        if !self.network.script_allows(from, to, info) {
             return;
         }
         let (first, again) = self
             .network
-            .transmit(self.now, link, info, &mut self.coverage);
+            .transmit(self.now, from, to, info, &mut self.coverage);
         for at in [first, again].into_iter().flatten() {
             let packet = Arc::clone(packet);
             self.queue.push(at, Event::Deliver { to, from, packet });
@@ -104,7 +104,7 @@ impl<P: Protocol> World<'_, P> {
             return;
         }
         let link = to.get() << 8 | from.get();
-        self.trace.record(self.now, (7, link, packet.digest));
+        self.trace.record(self.now, 7, link, packet.digest);
         self.trace
             .log(self.now, || format!("{to} ◀ {from}  {packet}"));
         match &packet.payload {
@@ -289,7 +289,7 @@ impl<P: Protocol> World<'_, P> {
             .map(Certificate::block_id)
             == Some(block.id);
         if let Some(Purpose::Check(fresh)) = running.requested_bodies.remove(&block.id) {
-            self.check_block(who, height, (block.id, fresh));
+            self.check_block(who, height, block.id, fresh);
         }
         if is_decided {
             self.try_to_commit(who);

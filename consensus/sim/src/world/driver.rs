@@ -101,7 +101,7 @@ impl<P: Protocol> World<'_, P> {
                 height,
                 block,
                 fresh,
-            } => self.check_block(who, height, (block, fresh)),
+            } => self.check_block(who, height, block, fresh),
             Effect::Finalize { certificate } => self.finalize(who, certificate),
             Effect::Abstain { height, reason } => {
                 let process = &self.processes[who.get()];
@@ -114,8 +114,9 @@ impl<P: Protocol> World<'_, P> {
                 self.coverage.count_point(CoveragePoint::Evidence);
                 let validator = self.processes[who.get()].validator;
                 let is_honest = |accused: usize| self.is_honest(accused);
-                let context = (self.genesis, &self.keyring);
-                let checked = check_evidence(validator, &evidence, is_honest, context);
+
+                let checked =
+                    check_evidence(validator, &evidence, is_honest, self.genesis, &self.keyring);
                 self.check(checked);
             }
         }
@@ -316,7 +317,8 @@ impl<P: Protocol> World<'_, P> {
         &mut self,
         who: ProcessId,
         height: Height,
-        (block, fresh): (BlockId, Option<FreshProposal>),
+        block: BlockId,
+        fresh: Option<FreshProposal>,
     ) {
         let accepts_all = self.accepts_all_blocks(who);
         let process = &mut self.processes[who.get()];
@@ -360,15 +362,22 @@ impl<P: Protocol> World<'_, P> {
         if process.is_honest() {
             let validator = process.validator;
             let validators = self.validator_sets.at(height);
-            let context = (self.genesis, self.protocol.finality_rule(), &*validators);
-            let certified = check_certificate(validator, &certificate, context, &self.keyring);
+            let rule = self.protocol.finality_rule();
+            let certified = check_certificate(
+                validator,
+                &certificate,
+                self.genesis,
+                rule,
+                &validators,
+                &self.keyring,
+            );
             let is_good = certified.is_ok();
             self.check(certified);
             if is_good {
                 self.check_agreement(validator, &certificate);
             }
             self.measurements
-                .record_decision((height, round, block), self.now);
+                .record_decision(height, round, block, self.now);
         }
         let Some(running) = &mut self.processes[who.get()].running else {
             return;
@@ -414,23 +423,23 @@ impl<P: Protocol> World<'_, P> {
             return;
         };
         if process.is_honest() {
-            let position = (height, last.certificate.round());
+            let round = last.certificate.round();
             let agreed = self
                 .agreement_monitor
-                .check(validator, position, last.block.id);
+                .check(validator, height, round, last.block.id);
             let agreed = agreed.map_err(|(_, broken)| broken);
             let running = process.running.as_ref();
-            let missed = running
-                .and_then(|running| running.evidence_monitor.unreported_equivocation(position.1));
+            let missed =
+                running.and_then(|running| running.evidence_monitor.unreported_equivocation(round));
             let missed = missed.and_then(|faulty| self.keyring.find(faulty));
             let reported = match missed {
-                Some(faulty) => Err(missing_evidence_violation(validator, faulty, position)),
+                Some(faulty) => Err(missing_evidence_violation(validator, faulty, height, round)),
                 None => Ok(()),
             };
-            let valid = check_validity(validator, &last.block, (height, tip));
+            let valid = check_validity(validator, &last.block, height, tip);
             self.equivocation_monitor.remove_below(validator, height);
             self.coverage.count_point(CoveragePoint::FinalBlock);
-            if position.1 > Round::FIRST {
+            if round > Round::FIRST {
                 self.coverage.count_point(CoveragePoint::LateBlock);
             }
             self.check(agreed.and(valid).and(reported));
@@ -480,7 +489,7 @@ impl<P: Protocol> World<'_, P> {
             );
             return;
         }
-        self.trace.record(now, (10, who.get(), completion.number()));
+        self.trace.record(now, 10, who.get(), completion.number());
         match completion {
             Completion::Timer { timer, setting } => self.on_timer(who, timer, setting),
             Completion::Synced => self.on_synced(who),

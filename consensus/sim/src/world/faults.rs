@@ -11,7 +11,7 @@ use crate::time::Moment;
 impl<P: Protocol> World<'_, P> {
     pub(super) fn begin_fault(&mut self, index: usize) {
         let fault = self.plan.faults[index].clone();
-        self.trace.record(self.now, (3, index, 0));
+        self.trace.record(self.now, 3, index, 0);
         self.trace.log(self.now, || format!("fault begins {fault}"));
         self.network.begin_fault(index, &fault.action);
         match fault.action {
@@ -78,7 +78,7 @@ impl<P: Protocol> World<'_, P> {
     }
 
     pub(super) fn end_fault(&mut self, position: usize) {
-        self.trace.record(self.now, (4, position, 0));
+        self.trace.record(self.now, 4, position, 0);
         let fault = &self.plan.faults[position];
         let (index, kind) = (fault.index, fault.kind());
         self.trace
@@ -92,7 +92,7 @@ impl<P: Protocol> World<'_, P> {
     }
 
     pub(super) fn repartition(&mut self, index: usize) {
-        self.trace.record(self.now, (5, index, 0));
+        self.trace.record(self.now, 5, index, 0);
         if let Action::Partition {
             shift_interval: shift,
             ..

@@ -30,7 +30,7 @@ impl<P: Protocol> World<'_, P> {
         if process.incarnation != incarnation || process.running.is_some() {
             return;
         }
-        self.trace.record(self.now, (1, who.get(), incarnation));
+        self.trace.record(self.now, 1, who.get(), incarnation);
         self.trace.log(self.now, || format!("{who} starts"));
         match self.open(who) {
             Ok((running, records)) => {
@@ -164,7 +164,7 @@ impl<P: Protocol> World<'_, P> {
             process.wal_disk = MemoryDisk::with_content(log);
         }
         self.trace
-            .record(self.now, (2, who.get(), process.incarnation));
+            .record(self.now, 2, who.get(), process.incarnation);
         self.trace.log(self.now, || format!("{who} stops"));
     }
 

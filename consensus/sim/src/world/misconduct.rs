@@ -111,7 +111,7 @@ impl<P: Protocol> World<'_, P> {
 
     /// Handles the wake-up of a strategy.
     pub(super) fn on_strategy_wake_up(&mut self, who: ProcessId, index: usize) {
-        self.trace.record(self.now, (6, who.get(), index as u64));
+        self.trace.record(self.now, 6, who.get(), index as u64);
         let woken = self.with_strategies(who, |strategies, context| {
             (
                 strategies.on_wake_up(index, context),

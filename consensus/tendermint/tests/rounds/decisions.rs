@@ -23,8 +23,8 @@ fn two_faulty_of_four_cause_disagreement() {
     council.start();
     for (honest, value) in [(one, block(101)), (other, block(102))] {
         deliver_proposal(&mut council, &[honest], 0, value, None);
-        deliver_votes(&mut council, (&faulty, &[honest]), Prevote, 0, value);
-        deliver_votes(&mut council, (&faulty, &[honest]), Precommit, 0, value);
+        deliver_votes(&mut council, &faulty, &[honest], Prevote, 0, value);
+        deliver_votes(&mut council, &faulty, &[honest], Precommit, 0, value);
     }
     let decisions = council.decisions();
     assert_eq!(decisions, [(one, block(101)), (other, block(102))].into());
@@ -42,16 +42,16 @@ fn amnesia_of_two_validators_causes_disagreement_without_equivocation() {
     council.start();
     drop_messages(&mut council);
     let value = council.built_blocks[0].1;
-    deliver_votes(&mut council, (&faulty, &[one, other]), Prevote, 0, value);
-    deliver_votes(&mut council, (&faulty, &[one, other]), Precommit, 0, value);
+    deliver_votes(&mut council, &faulty, &[one, other], Prevote, 0, value);
+    deliver_votes(&mut council, &faulty, &[one, other], Precommit, 0, value);
     assert_eq!(council.decisions(), [(one, value)].into());
     // The other validator has no proposal, and the first one received none of its votes.
     for _ in 0..3 {
         council.expire_timers([other]);
     }
     let (second, _) = proposal_of(&council, other, 1).unwrap();
-    deliver_votes(&mut council, (&faulty, &[other]), Prevote, 1, second);
-    deliver_votes(&mut council, (&faulty, &[other]), Precommit, 1, second);
+    deliver_votes(&mut council, &faulty, &[other], Prevote, 1, second);
+    deliver_votes(&mut council, &faulty, &[other], Precommit, 1, second);
     assert_eq!(council.decisions(), [(one, value), (other, second)].into());
     assert_ne!(value, second);
     for seat in &council.seats {
@@ -68,15 +68,16 @@ fn validator_in_a_later_round_decides_by_certificate() {
     drop_messages(&mut council);
     let (others, value) = ([first, second], council.built_blocks[0].1);
     deliver_proposal(&mut council, &others, 0, value, None);
-    deliver_votes(&mut council, (&[faulty], &others), Prevote, 0, value);
-    deliver_votes(&mut council, (&others, &others), Prevote, 0, value);
+    deliver_votes(&mut council, &[faulty], &others, Prevote, 0, value);
+    deliver_votes(&mut council, &others, &others, Prevote, 0, value);
     // The faulty validator helps the others to decide, and sends the last one a vote for
     // nil.
-    deliver_votes(&mut council, (&[faulty], &others), Precommit, 0, value);
-    deliver_votes(&mut council, (&[faulty], &[own]), Precommit, 0, None);
+    deliver_votes(&mut council, &[faulty], &others, Precommit, 0, value);
+    deliver_votes(&mut council, &[faulty], &[own], Precommit, 0, None);
     deliver_votes(
         &mut council,
-        (&others, &[first, second, own]),
+        &others,
+        &[first, second, own],
         Precommit,
         0,
         value,
@@ -111,14 +112,14 @@ fn all_but_one() -> (Council<Tendermint>, usize, [usize; 3], BlockId) {
     let others = [first, second, third];
     council.expire_timers([second, third]);
     let value = council.built_blocks[0].1;
-    deliver_votes(&mut council, (&[first], &others), Prevote, 0, value);
-    deliver_votes(&mut council, (&[second, third], &others), Prevote, 0, None);
+    deliver_votes(&mut council, &[first], &others, Prevote, 0, value);
+    deliver_votes(&mut council, &[second, third], &others, Prevote, 0, None);
     council.expire_timers(others);
-    deliver_votes(&mut council, (&others, &others), Precommit, 0, None);
+    deliver_votes(&mut council, &others, &others, Precommit, 0, None);
     council.expire_timers(others);
     let (value, _) = proposal_of(&council, second, 1).unwrap();
     deliver_proposal(&mut council, &others, 1, value, None);
-    deliver_votes(&mut council, (&others, &others), Prevote, 1, value);
+    deliver_votes(&mut council, &others, &others, Prevote, 1, value);
     drop_messages(&mut council);
     (council, slow, others, value)
 }
@@ -126,11 +127,11 @@ fn all_but_one() -> (Council<Tendermint>, usize, [usize; 3], BlockId) {
 #[test]
 fn slow_validator_decides_in_a_later_round() {
     let (mut council, slow, others, value) = all_but_one();
-    deliver_votes(&mut council, (&others, &others), Precommit, 1, value);
+    deliver_votes(&mut council, &others, &others, Precommit, 1, value);
     assert_eq!(council.decisions(), others.map(|at| (at, value)).into());
     deliver_proposal(&mut council, &[slow], 1, value, None);
     assert_eq!(vote_of(&council, slow, Prevote, 1), None, "it is not there");
-    deliver_votes(&mut council, (&others, &[slow]), Precommit, 1, value);
+    deliver_votes(&mut council, &others, &[slow], Precommit, 1, value);
     assert_eq!(council.decisions().get(&slow), Some(&value));
     let certificate = council.seats[slow].decision.as_ref().unwrap();
     assert_eq!(
@@ -142,13 +143,13 @@ fn slow_validator_decides_in_a_later_round() {
 #[test]
 fn slow_validator_decides_if_precommits_arrive_before_the_proposal() {
     let (mut council, slow, others, value) = all_but_one();
-    deliver_votes(&mut council, (&others[..2], &[slow]), Precommit, 1, value);
+    deliver_votes(&mut council, &others[..2], &[slow], Precommit, 1, value);
     assert!(
         has_timer(&council, slow, 1, Step::Proposal),
         "two of four lead it on"
     );
     assert!(!has_timer(&council, slow, 1, Step::Precommit));
-    deliver_votes(&mut council, (&others[2..], &[slow]), Precommit, 1, value);
+    deliver_votes(&mut council, &others[2..], &[slow], Precommit, 1, value);
     assert!(has_timer(&council, slow, 1, Step::Precommit));
     assert_eq!(council.decisions().get(&slow), None, "it has no block");
     deliver_proposal(&mut council, &[slow], 1, value, None);
@@ -158,10 +159,10 @@ fn slow_validator_decides_if_precommits_arrive_before_the_proposal() {
 #[test]
 fn slow_validator_skips_to_the_round_of_two_others_but_not_of_one() {
     let (mut council, slow, others, value) = all_but_one();
-    deliver_votes(&mut council, (&others[..1], &[slow]), Precommit, 1, value);
-    deliver_votes(&mut council, (&others[..1], &[slow]), Prevote, 1, value);
+    deliver_votes(&mut council, &others[..1], &[slow], Precommit, 1, value);
+    deliver_votes(&mut council, &others[..1], &[slow], Prevote, 1, value);
     assert!(!has_timer(&council, slow, 1, Step::Proposal));
-    deliver_votes(&mut council, (&others[1..2], &[slow]), Prevote, 1, value);
+    deliver_votes(&mut council, &others[1..2], &[slow], Prevote, 1, value);
     assert!(has_timer(&council, slow, 1, Step::Proposal));
 }
 
@@ -170,9 +171,9 @@ fn slow_validator_catches_up_with_a_running_round() {
     let (mut council, slow, others, value) = all_but_one();
     let [first, rest @ ..] = others;
     let earlier = council.built_blocks[0].1;
-    deliver_votes(&mut council, (&rest, &[slow]), Prevote, 0, None);
-    deliver_votes(&mut council, (&[first], &[slow]), Prevote, 0, earlier);
-    deliver_votes(&mut council, (&others, &[slow]), Prevote, 1, value);
+    deliver_votes(&mut council, &rest, &[slow], Prevote, 0, None);
+    deliver_votes(&mut council, &[first], &[slow], Prevote, 0, earlier);
+    deliver_votes(&mut council, &others, &[slow], Prevote, 1, value);
     assert!(has_timer(&council, slow, 1, Step::Proposal));
     deliver_proposal(&mut council, &[slow], 1, value, None);
     assert_eq!(vote_of(&council, slow, Prevote, 1), Some(Some(value)));
@@ -191,8 +192,8 @@ fn validator_decides_from_late_messages_in_any_order() {
     let decided = others.iter().map(|at| (*at, value));
     assert_eq!(council.decisions(), decided.collect());
     // In reverse order: precommits, prevotes, proposal.
-    deliver_votes(&mut council, (&others, &[slow]), Precommit, 0, value);
-    deliver_votes(&mut council, (&others, &[slow]), Prevote, 0, value);
+    deliver_votes(&mut council, &others, &[slow], Precommit, 0, value);
+    deliver_votes(&mut council, &others, &[slow], Prevote, 0, value);
     deliver_proposal(&mut council, &[slow], 0, value, None);
     assert_eq!(council.decisions().get(&slow), Some(&value));
     let certificate = council.seats[slow].decision.as_ref().unwrap();

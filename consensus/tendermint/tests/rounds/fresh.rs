@@ -41,7 +41,7 @@ fn proposal_of_a_later_round_is_checked_when_that_round_begins() {
     deliver_proposal(&mut council, &[own], 1, block(1), None);
     deliver_proposal(&mut council, &[own], 2, block(2), None);
     assert_eq!(checks(&council, own), []);
-    deliver_votes(&mut council, (&others[..2], &[own]), Precommit, 1, None);
+    deliver_votes(&mut council, &others[..2], &[own], Precommit, 1, None);
     assert_eq!(
         checks(&council, own),
         [(block(1), Some(fresh(&council, 1)))]
@@ -56,7 +56,7 @@ fn second_proposal_of_a_round_is_checked_only_with_a_quorum() {
     deliver_proposal(&mut council, &[own], 0, block(2), None);
     let first = (block(1), Some(fresh(&council, 0)));
     assert_eq!(checks(&council, own), [first]);
-    deliver_votes(&mut council, (&others, &[own]), Prevote, 0, block(2));
+    deliver_votes(&mut council, &others, &[own], Prevote, 0, block(2));
     assert_eq!(checks(&council, own), [first, (block(2), None)]);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(Some(block(2))));
 }
@@ -64,7 +64,7 @@ fn second_proposal_of_a_round_is_checked_only_with_a_quorum() {
 #[test]
 fn proposal_with_a_valid_round_is_checked_only_with_a_quorum() {
     let (mut council, own, others) = council();
-    deliver_votes(&mut council, (&others[..2], &[own]), Precommit, 1, None);
+    deliver_votes(&mut council, &others[..2], &[own], Precommit, 1, None);
     deliver_proposal(&mut council, &[own], 1, block(1), Some(0));
     assert_eq!(checks(&council, own), []);
     let polka = council.prevote_certificate(0, block(1), &others);
@@ -79,7 +79,7 @@ fn validator_precommits_an_untimely_block_after_a_quorum_prevoted_for_it() {
     council.fresh_proposal_rejecters.push(own);
     deliver_proposal(&mut council, &[own], 0, block(1), None);
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(None));
-    deliver_votes(&mut council, (&others, &[own]), Prevote, 0, block(1));
+    deliver_votes(&mut council, &others, &[own], Prevote, 0, block(1));
     let expected = [(block(1), Some(fresh(&council, 0))), (block(1), None)];
     assert_eq!(checks(&council, own), expected);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(Some(block(1))));

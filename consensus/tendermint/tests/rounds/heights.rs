@@ -114,7 +114,7 @@ impl SingleEngine {
         self.apply_input(Input::Message(verified.unwrap()));
     }
 
-    fn receive_proposal(&mut self, (height, round): (Height, u32), value: BlockId) {
+    fn receive_proposal(&mut self, height: Height, round: u32, value: BlockId) {
         let from = proposer_at(&self.council, height, round);
         let round = Round::new(round);
         let bytes = SignBytes::proposal(GENESIS, height, round, value, None);
@@ -136,12 +136,13 @@ impl SingleEngine {
     fn receive_votes(
         &mut self,
         kind: VoteKind,
-        (height, round): (Height, u32),
+        height: Height,
+        round: u32,
         value: impl Into<VotedValue>,
     ) {
         let value = value.into();
         for at in self.others() {
-            let vote = self.council.vote_at(at, kind, height, (round, value));
+            let vote = self.council.vote_at(at, kind, height, round, value);
             self.receive(Message::Vote(vote));
         }
     }
@@ -179,9 +180,9 @@ fn heights_are_decided_in_order() {
     let mut expected = Vec::new();
     for (height, byte) in [(HEIGHT, 1), (next(), 2)] {
         lone.start_height(height);
-        lone.receive_proposal((height, 0), block(byte));
-        lone.receive_votes(Prevote, (height, 0), block(byte));
-        lone.receive_votes(Precommit, (height, 0), block(byte));
+        lone.receive_proposal(height, 0, block(byte));
+        lone.receive_votes(Prevote, height, 0, block(byte));
+        lone.receive_votes(Precommit, height, 0, block(byte));
         expected.push((height, block(byte)));
         assert_eq!(lone.decided, expected);
     }
@@ -191,9 +192,9 @@ fn heights_are_decided_in_order() {
 fn validator_decides_at_once_from_early_messages() {
     let mut lone = SingleEngine::new();
     lone.start_height(HEIGHT);
-    lone.receive_proposal((next(), 0), block(2));
-    lone.receive_votes(Prevote, (next(), 0), block(2));
-    lone.receive_votes(Precommit, (next(), 0), block(2));
+    lone.receive_proposal(next(), 0, block(2));
+    lone.receive_votes(Prevote, next(), 0, block(2));
+    lone.receive_votes(Precommit, next(), 0, block(2));
     assert_eq!(lone.decided, []);
     lone.start_height(next());
     assert_eq!(lone.decided, [(next(), block(2))]);
@@ -203,14 +204,14 @@ fn validator_decides_at_once_from_early_messages() {
 fn early_messages_of_a_later_round_start_the_height_there() {
     let mut lone = SingleEngine::new();
     lone.start_height(HEIGHT);
-    lone.receive_votes(Precommit, (next(), 0), None);
-    lone.receive_votes(Prevote, (next(), 1), block(2));
-    lone.receive_votes(Precommit, (next(), 1), block(2));
+    lone.receive_votes(Precommit, next(), 0, None);
+    lone.receive_votes(Prevote, next(), 1, block(2));
+    lone.receive_votes(Precommit, next(), 1, block(2));
     lone.start_height(next());
     assert!(lone.has_timer(next(), 1, Step::Proposal));
     assert!(lone.has_timer(next(), 1, Step::Precommit));
     assert_eq!(lone.decided, [], "it has no block");
-    lone.receive_proposal((next(), 1), block(2));
+    lone.receive_proposal(next(), 1, block(2));
     assert_eq!(lone.decided, [(next(), block(2))]);
 }
 
@@ -218,8 +219,8 @@ fn early_messages_of_a_later_round_start_the_height_there() {
 fn early_quorum_of_prevotes_leads_to_a_precommit_at_once() {
     let mut lone = SingleEngine::new();
     lone.start_height(HEIGHT);
-    lone.receive_proposal((next(), 0), block(2));
-    lone.receive_votes(Prevote, (next(), 0), block(2));
+    lone.receive_proposal(next(), 0, block(2));
+    lone.receive_votes(Prevote, next(), 0, block(2));
     assert_eq!(lone.signed, []);
     lone.start_height(next());
     let expected = [(Round::FIRST, Some(block(2)))];
@@ -233,7 +234,7 @@ fn early_messages_per_validator_are_limited() {
     lone.start_height(HEIGHT);
     let before = lone.engine.message_count();
     for round in 0..20 {
-        lone.receive_votes(Prevote, (next(), round), None);
+        lone.receive_votes(Prevote, next(), round, None);
     }
     assert_eq!(
         lone.engine.message_count() - before,

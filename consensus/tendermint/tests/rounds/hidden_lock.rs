@@ -24,17 +24,17 @@ fn validator_accepts_a_hidden_lock_by_its_certificate() {
     deliver_proposal(&mut council, &others, 0, value, None);
     deliver_proposal(&mut council, &[own], 0, other, None);
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(Some(other)));
-    deliver_votes(&mut council, (&[faulty], &[own]), Prevote, 0, None);
-    deliver_votes(&mut council, (&[faulty], &others), Prevote, 0, value);
-    deliver_votes(&mut council, (&others, &honest), Prevote, 0, value);
+    deliver_votes(&mut council, &[faulty], &[own], Prevote, 0, None);
+    deliver_votes(&mut council, &[faulty], &others, Prevote, 0, value);
+    deliver_votes(&mut council, &others, &honest, Prevote, 0, value);
     for at in others {
         assert_eq!(vote_of(&council, at, Precommit, 0), Some(Some(value)));
     }
     assert!(has_timer(&council, own, 0, Step::Prevote));
     council.expire_timers([own]);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(None));
-    deliver_votes(&mut council, (&others, &honest), Precommit, 0, value);
-    deliver_votes(&mut council, (&[own], &others), Precommit, 0, None);
+    deliver_votes(&mut council, &others, &honest, Precommit, 0, value);
+    deliver_votes(&mut council, &[own], &others, Precommit, 0, None);
     drop_messages(&mut council);
     council.expire_timers(honest);
 
@@ -45,7 +45,7 @@ fn validator_accepts_a_hidden_lock_by_its_certificate() {
     assert_eq!(proposal_of(&council, second, 1), Some(again));
     drop_messages(&mut council);
     deliver_proposal(&mut council, &honest, 1, value, Some(0));
-    deliver_votes(&mut council, (&[faulty], &[own]), Prevote, 0, value);
+    deliver_votes(&mut council, &[faulty], &[own], Prevote, 0, value);
     assert_eq!(
         vote_of(&council, own, Prevote, 1),
         None,
@@ -61,10 +61,10 @@ fn validator_accepts_a_hidden_lock_by_its_certificate() {
     // The certificate arrives too late for this round.
     let polka = council.prevote_certificate(0, value, &[faulty, second, third]);
     council.deliver_to(own, Message::Polka(polka));
-    deliver_votes(&mut council, (&others, &honest), Prevote, 1, value);
-    deliver_votes(&mut council, (&[own], &others), Prevote, 1, None);
+    deliver_votes(&mut council, &others, &honest, Prevote, 1, value);
+    deliver_votes(&mut council, &[own], &others, Prevote, 1, None);
     council.expire_timers(honest);
-    deliver_votes(&mut council, (&honest, &honest), Precommit, 1, None);
+    deliver_votes(&mut council, &honest, &honest, Precommit, 1, None);
     council.expire_timers(honest);
 
     // In the next round all honest validators vote for the block.
@@ -74,8 +74,8 @@ fn validator_accepts_a_hidden_lock_by_its_certificate() {
     for at in honest {
         assert_eq!(vote_of(&council, at, Prevote, 2), Some(Some(value)));
     }
-    deliver_votes(&mut council, (&honest, &honest), Prevote, 2, value);
-    deliver_votes(&mut council, (&honest, &honest), Precommit, 2, value);
+    deliver_votes(&mut council, &honest, &honest, Prevote, 2, value);
+    deliver_votes(&mut council, &honest, &honest, Precommit, 2, value);
     assert_eq!(council.decisions(), honest.map(|at| (at, value)).into());
     let offences = council.seats[own].evidence.iter().map(Evidence::offence);
     let expected = Offence {

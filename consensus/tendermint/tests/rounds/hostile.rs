@@ -79,7 +79,7 @@ fn memory_is_bounded_under_spam() {
                     // The votes never form a quorum for one block, which would be a
                     // decision.
                     let value = block(u8::try_from(at + number).unwrap());
-                    let vote = council.vote_at(at, kind, height, (round, value));
+                    let vote = council.vote_at(at, kind, height, round, value);
                     council.deliver_to(honest, Message::Vote(vote));
                 }
             }

@@ -34,15 +34,15 @@ fn first_proposers<const COUNT: usize>(count: u8) -> [usize; COUNT] {
 fn lock_all(council: &mut Council<Tendermint>, honest: &[usize], faulty: &[usize]) -> BlockId {
     let value = council.built_blocks[0].1;
     deliver_proposal(council, honest, 0, value, None);
-    deliver_votes(council, (honest, honest), Prevote, 0, value);
+    deliver_votes(council, honest, honest, Prevote, 0, value);
     for at in honest {
         assert_eq!(vote_of(council, *at, Precommit, 0), Some(Some(value)));
     }
-    deliver_votes(council, (faulty, honest), Precommit, 0, None);
+    deliver_votes(council, faulty, honest, Precommit, 0, None);
     for at in honest {
         let others: Vec<usize> = honest.iter().copied().filter(|other| other != at).collect();
         let some = &others[..honest.len() - 1 - faulty.len()];
-        deliver_votes(council, (some, &[*at]), Precommit, 0, value);
+        deliver_votes(council, some, &[*at], Precommit, 0, value);
         assert!(has_timer(council, *at, 0, Step::Precommit));
     }
     council.expire_timers(honest.iter().copied());
@@ -93,14 +93,16 @@ fn quorum_of_prevotes_does_not_make_a_block_valid() {
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(None));
     deliver_votes(
         &mut council,
-        (&[first, second], &[own]),
+        &[first, second],
+        &[own],
         Prevote,
         0,
         block(99),
     );
     deliver_votes(
         &mut council,
-        (&[first, second, slow], &[own]),
+        &[first, second, slow],
+        &[own],
         Precommit,
         0,
         None,
@@ -108,7 +110,7 @@ fn quorum_of_prevotes_does_not_make_a_block_valid() {
     assert!(has_timer(&council, own, 0, Step::Precommit));
     council.expire_timers([own]);
     // The last prevote of the quorum arrives late, then the proposal that refers to it.
-    deliver_votes(&mut council, (&[slow], &[own]), Prevote, 0, block(99));
+    deliver_votes(&mut council, &[slow], &[own], Prevote, 0, block(99));
     assert_eq!(vote_of(&council, own, Prevote, 1), None);
     deliver_proposal(&mut council, &[own], 1, block(99), Some(0));
     assert_eq!(vote_of(&council, own, Prevote, 1), Some(None));
@@ -122,13 +124,13 @@ fn later_lock_overrides_an_earlier_quorum() {
     let value = council.built_blocks[0].1;
     deliver_proposal(&mut council, &honest, 0, value, None);
     // In the first round, only the third proposer sees a quorum and locks.
-    deliver_votes(&mut council, (&honest, &[third]), Prevote, 0, value);
+    deliver_votes(&mut council, &honest, &[third], Prevote, 0, value);
     assert_eq!(vote_of(&council, third, Precommit, 0), Some(Some(value)));
-    deliver_votes(&mut council, (&[slow], &two), Prevote, 0, None);
-    deliver_votes(&mut council, (&two, &two), Prevote, 0, value);
+    deliver_votes(&mut council, &[slow], &two, Prevote, 0, None);
+    deliver_votes(&mut council, &two, &two, Prevote, 0, value);
     council.expire_timers(two);
-    deliver_votes(&mut council, (&[third], &two), Precommit, 0, value);
-    deliver_votes(&mut council, (&two, &honest), Precommit, 0, None);
+    deliver_votes(&mut council, &[third], &two, Precommit, 0, value);
+    deliver_votes(&mut council, &two, &honest, Precommit, 0, None);
     council.expire_timers(honest.iter().copied());
     drop_messages(&mut council);
     // In the second round, the other two lock another block.
@@ -136,10 +138,10 @@ fn later_lock_overrides_an_earlier_quorum() {
     assert_eq!(valid_round, None);
     deliver_proposal(&mut council, &honest, 1, other, None);
     assert_eq!(vote_of(&council, third, Prevote, 1), Some(None));
-    deliver_votes(&mut council, (&[slow], &two), Prevote, 1, other);
-    deliver_votes(&mut council, (&two, &two), Prevote, 1, other);
-    deliver_votes(&mut council, (&[slow], &honest), Precommit, 1, None);
-    deliver_votes(&mut council, (&two, &honest), Precommit, 1, other);
+    deliver_votes(&mut council, &[slow], &two, Prevote, 1, other);
+    deliver_votes(&mut council, &two, &two, Prevote, 1, other);
+    deliver_votes(&mut council, &[slow], &honest, Precommit, 1, None);
+    deliver_votes(&mut council, &two, &honest, Precommit, 1, other);
     for at in two {
         assert_eq!(vote_of(&council, at, Precommit, 1), Some(Some(other)));
     }
@@ -167,12 +169,12 @@ fn with_late_proposal(own: usize) -> (Council<Tendermint>, BlockId) {
     let value = council.built_blocks[0].1;
     council.expire_timers([own]);
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(None));
-    deliver_votes(&mut council, (&others, &[own]), Prevote, 0, value);
+    deliver_votes(&mut council, &others, &[own], Prevote, 0, value);
     assert!(has_timer(&council, own, 0, Step::Prevote));
     council.expire_timers([own]);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(None));
     deliver_proposal(&mut council, &[own], 0, value, None);
-    deliver_votes(&mut council, (&others[..2], &[own]), Precommit, 0, None);
+    deliver_votes(&mut council, &others[..2], &[own], Precommit, 0, None);
     council.expire_timers([own]);
     assert!(is_in_round(&council, own, 1));
     (council, value)

@@ -86,7 +86,8 @@ fn block(byte: u8) -> BlockId {
 /// voted.
 fn deliver_votes(
     council: &mut Council<Tendermint>,
-    (from, to): (&[usize], &[usize]),
+    from: &[usize],
+    to: &[usize],
     kind: VoteKind,
     round: u32,
     value: impl Into<VotedValue>,

@@ -114,7 +114,7 @@ fn restarted_validator_precommits_only_once_it_has_the_block_again() {
         council.restart(own);
         assert_eq!(council.checks.last(), Some(&(own, value, None)));
     }
-    deliver_votes(&mut council, (&others, &[own]), Prevote, 0, value);
+    deliver_votes(&mut council, &others, &[own], Prevote, 0, value);
     assert_eq!(vote_of(&council, own, Precommit, 0), None);
     council.unavailable_blocks.clear();
     council.restart(own);
@@ -122,7 +122,7 @@ fn restarted_validator_precommits_only_once_it_has_the_block_again() {
     // The block is durable now, so the validator needs no check to repeat its vote.
     council.unavailable_blocks.push(value);
     council.restart(own);
-    deliver_votes(&mut council, (&others, &[own]), Precommit, 0, value);
+    deliver_votes(&mut council, &others, &[own], Precommit, 0, value);
     assert_eq!(council.decisions(), [(own, value)].into());
     assert_ne!(first, own);
     assert_no_equivocation(&council);

@@ -21,13 +21,13 @@ fn validator_prevotes_precommits_and_decides_in_order() {
     assert_eq!(vote_of(&council, own, Prevote, 0), None);
     deliver_proposal(&mut council, &[own], 0, value, None);
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(Some(value)));
-    deliver_votes(&mut council, (&others[..1], &[own]), Prevote, 0, value);
+    deliver_votes(&mut council, &others[..1], &[own], Prevote, 0, value);
     assert_eq!(vote_of(&council, own, Precommit, 0), None, "two of four");
-    deliver_votes(&mut council, (&others, &[own]), Prevote, 0, value);
+    deliver_votes(&mut council, &others, &[own], Prevote, 0, value);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(Some(value)));
-    deliver_votes(&mut council, (&others[..1], &[own]), Precommit, 0, value);
+    deliver_votes(&mut council, &others[..1], &[own], Precommit, 0, value);
     assert_eq!(council.decisions().get(&own), None, "two of four");
-    deliver_votes(&mut council, (&others, &[own]), Precommit, 0, value);
+    deliver_votes(&mut council, &others, &[own], Precommit, 0, value);
     assert_eq!(council.decisions().get(&own), Some(&value));
 }
 
@@ -41,14 +41,14 @@ fn each_step_timeout_leads_to_a_vote_for_nil() {
     // The validator proposes and prevotes; the others receive nothing.
     assert_eq!(proposal_of(&council, own, 0), Some((value, None)));
     assert_eq!(vote_of(&council, own, Prevote, 0), Some(Some(value)));
-    deliver_votes(&mut council, (&others[..1], &[own]), Prevote, 0, None);
+    deliver_votes(&mut council, &others[..1], &[own], Prevote, 0, None);
     assert!(!has_timer(&council, own, 0, Step::Prevote), "two of four");
-    deliver_votes(&mut council, (&others[1..2], &[own]), Prevote, 0, None);
+    deliver_votes(&mut council, &others[1..2], &[own], Prevote, 0, None);
     assert!(has_timer(&council, own, 0, Step::Prevote));
     assert_eq!(vote_of(&council, own, Precommit, 0), None);
     council.expire_timers([own]);
     assert_eq!(vote_of(&council, own, Precommit, 0), Some(None));
-    deliver_votes(&mut council, (&others[..2], &[own]), Precommit, 0, None);
+    deliver_votes(&mut council, &others[..2], &[own], Precommit, 0, None);
     assert!(has_timer(&council, own, 0, Step::Precommit));
     council.expire_timers([own]);
     // In the next round no proposal arrives. A quorum of prevotes for nil ends the step
@@ -56,9 +56,9 @@ fn each_step_timeout_leads_to_a_vote_for_nil() {
     assert!(has_timer(&council, own, 1, Step::Proposal));
     council.expire_timers([own]);
     assert_eq!(vote_of(&council, own, Prevote, 1), Some(None));
-    deliver_votes(&mut council, (&others[..2], &[own]), Prevote, 1, None);
+    deliver_votes(&mut council, &others[..2], &[own], Prevote, 1, None);
     assert_eq!(vote_of(&council, own, Precommit, 1), Some(None));
-    deliver_votes(&mut council, (&others[..2], &[own]), Precommit, 1, None);
+    deliver_votes(&mut council, &others[..2], &[own], Precommit, 1, None);
     assert!(has_timer(&council, own, 1, Step::Precommit));
     council.expire_timers([own]);
     // In the round after that, the block is invalid.

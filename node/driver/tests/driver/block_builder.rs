@@ -114,7 +114,9 @@ impl BlockBuilder {
             .collect();
         QuorumCertificate::assemble(
             kind,
-            (height, Round::FIRST, block),
+            height,
+            Round::FIRST,
+            block,
             |voter| votes.iter().find(|vote| vote.validator == *voter),
             &self.validators(),
         )

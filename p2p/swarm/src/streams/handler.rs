@@ -213,8 +213,8 @@ impl Handler {
                 }
                 HandshakeState::Awaited | HandshakeState::Verified(_) => return,
                 HandshakeState::Done => {
-                    let to = (&*self.context.queues, channel);
-                    read_message(reader, to, (self.peer, &self.session), context)
+                    let queues = &self.context.queues;
+                    read_message(reader, queues, channel, self.peer, &self.session, context)
                 }
             };
             match polled {
@@ -280,8 +280,10 @@ fn read_handshake(
 
 fn read_message(
     reader: &mut Reader<Stream>,
-    (queues, channel): (&Queues, Channel),
-    (peer, session): (PeerId, &Arc<Session>),
+    queues: &Queues,
+    channel: Channel,
+    peer: PeerId,
+    session: &Arc<Session>,
     context: &mut Context<'_>,
 ) -> Poll<Result<(), ConnectionFailure>> {
     let queue = queues.channel(channel);

@@ -35,7 +35,8 @@ impl Validators {
     /// Checks that the certificate makes this block final at this height.
     pub(super) fn check(
         &self,
-        (height, block): (Height, BlockId),
+        height: Height,
+        block: BlockId,
         certificate: &Certificate,
     ) -> Result<(), String> {
         let (of, value) = (certificate.height(), certificate.block_id());
@@ -118,15 +119,17 @@ mod tests {
     fn only_a_quorum_of_genesis_for_this_block_is_valid() {
         let (ours, others) = (validators(1), validators(2));
         let good = certificate(&ours, &[0, 1, 3]);
-        let position = (Height::new(3), block(9));
-        assert_eq!(ours.check(position, &good), Ok(()));
-        for (position, certificate, wrong) in [
-            ((Height::new(4), block(9)), &good, "height 3"),
-            ((Height::new(3), block(8)), &good, "block 0909"),
-            (position, &certificate(&ours, &[0, 1]), "power 2 of 4"),
-            (position, &certificate(&others, &[0, 1, 3]), "signature"),
+
+        assert_eq!(ours.check(Height::new(3), block(9), &good), Ok(()));
+        for (height, id, certificate, wrong) in [
+            (4, 9, &good, "height 3"),
+            (3, 8, &good, "block 0909"),
+            (3, 9, &certificate(&ours, &[0, 1]), "power 2 of 4"),
+            (3, 9, &certificate(&others, &[0, 1, 3]), "signature"),
         ] {
-            let error = ours.check(position, certificate).unwrap_err();
+            let error = ours
+                .check(Height::new(height), block(id), certificate)
+                .unwrap_err();
             assert!(error.contains(wrong), "{error}");
         }
     }

@@ -88,8 +88,7 @@ async fn query_block(
     let name = runner.name;
     let error = match runner.block_client.block(Some(height)).await {
         Ok(view) => {
-            let block = (height, view.block.header.id());
-            let signed = validators.check(block, &view.certificate);
+            let signed = validators.check(height, view.block.header.id(), &view.certificate);
             signed.map_err(|wrong| {
                 format!("{name} returned an invalid certificate for height {height}: {wrong}")
             })?;

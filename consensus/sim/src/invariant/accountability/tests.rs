@@ -94,8 +94,14 @@ impl Fixture {
     fn check(&self, rounds: [u32; 2], faulty: &[usize]) -> Result<(), BrokenInvariant> {
         let faulty: Vec<Address> = faulty.iter().map(|who| self.address(*who)).collect();
         let accused = accuse(&self.statements, &self.validators);
-        let position = (HEIGHT, rounds.map(Round::new));
-        check_accountability(position, &faulty, &accused, &self.validators)
+
+        check_accountability(
+            HEIGHT,
+            rounds.map(Round::new),
+            &faulty,
+            &accused,
+            &self.validators,
+        )
     }
 }
 

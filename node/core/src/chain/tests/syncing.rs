@@ -77,7 +77,9 @@ fn certificate(genesis: &Genesis, height: Height, block: BlockId) -> Certificate
     let votes: Vec<Vote> = (0..VALIDATOR_COUNT).map(vote).collect();
     QuorumCertificate::assemble(
         kind,
-        (height, Round::FIRST, block),
+        height,
+        Round::FIRST,
+        block,
         |voter| votes.iter().find(|vote| vote.validator == *voter),
         &genesis.validator_set(),
     )

@@ -30,7 +30,7 @@ pub(super) async fn garbage(targets: &Targets) -> AttackRun {
     let on_streams = async {
         garbage_as_hello(targets, &mut done).await;
         for (number, channel) in (1..).zip(Channel::ALL) {
-            garbage_on_channel(targets, (number, channel), &mut done).await;
+            garbage_on_channel(targets, number, channel, &mut done).await;
         }
     };
     let (bare, ()) = tokio::join!(garbage_on_raw_connections(targets), on_streams);
@@ -56,7 +56,8 @@ async fn garbage_as_hello(targets: &Targets, done: &mut AttackRun) {
 
 async fn garbage_on_channel(
     targets: &Targets,
-    (number, channel): (u32, Channel),
+    number: u32,
+    channel: Channel,
     done: &mut AttackRun,
 ) {
     let attacker = targets.attacker(Attack::Garbage, number);

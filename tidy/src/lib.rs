@@ -27,7 +27,7 @@ mod workspace;
 
 pub use rules::{
     clippy_bans, direction, file_names, links, lints, machine_paths, module_docs, orphans,
-    public_integers, shared_build, versions,
+    public_integers, shared_build, tuple_parameters, versions,
 };
 pub use tree::Tree;
 pub use violation::Violation;

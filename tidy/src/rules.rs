@@ -10,4 +10,5 @@ pub mod module_docs;
 pub mod orphans;
 pub mod public_integers;
 pub mod shared_build;
+pub mod tuple_parameters;
 pub mod versions;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use pyralog_tidy::{
     Tree, Violation, clippy_bans, direction, file_names, links, lints, machine_paths, module_docs,
-    orphans, public_integers, shared_build, versions,
+    orphans, public_integers, shared_build, tuple_parameters, versions,
 };
 
 static REPOSITORY: LazyLock<Tree> = LazyLock::new(|| {
@@ -72,6 +72,11 @@ fn files_are_compiled() {
 #[test]
 fn files_are_named_after_their_modules() {
     assert_kept(file_names::check);
+}
+
+#[test]
+fn functions_have_no_tuple_parameters() {
+    assert_kept(tuple_parameters::check);
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod module_docs;
 mod orphans;
 mod public_integers;
 mod shared_build;
+mod tuple_parameters;
 mod versions;
 
 use clean::{Rule, assert_clean, assert_found, clean_tree, tree_with};
@@ -28,6 +29,7 @@ const RULES: &[Rule] = &[
     pyralog_tidy::orphans::check,
     pyralog_tidy::public_integers::check,
     pyralog_tidy::shared_build::check,
+    pyralog_tidy::tuple_parameters::check,
     versions::check,
 ];
 

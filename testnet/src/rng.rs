@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use pyralog_seeds::{Seed, replayed_seed};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
-/// Environment variable that overrides the seed.
-const SEED_VARIABLE: &str = "PYRALOG_SEED";
 const DEFAULT_SEED: u64 = 1;
 
 /// Deterministic random number generator: equal seeds give equal numbers.
@@ -19,11 +18,8 @@ impl TestRng {
     /// Creates a generator with the seed from `PYRALOG_SEED`, or the default seed, and
     /// prints it: the test runner shows the output of failed tests.
     pub fn from_environment() -> Self {
-        let seed = match std::env::var(SEED_VARIABLE) {
-            Ok(text) => text.parse().expect("PYRALOG_SEED is a decimal number"),
-            Err(_) => DEFAULT_SEED,
-        };
-        eprintln!("replay with {SEED_VARIABLE}={seed}");
+        let seed = replayed_seed().map_or(DEFAULT_SEED, Seed::get);
+        eprintln!("replay with PYRALOG_SEED={seed}");
         Self::from_seed(seed)
     }
 

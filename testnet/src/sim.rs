@@ -10,7 +10,6 @@
 mod engines;
 mod full_nodes;
 mod latency;
-mod seeds;
 mod sweep;
 
 use clap::{Args, ValueEnum};

@@ -46,6 +46,8 @@ pub(crate) enum Component {
     Node,
     Cli,
     Testnet,
+    /// Seeded randomness of the simulators; any crate may use it in tests.
+    Seeds,
     /// Support for tests and benches; any crate may use it there.
     TestSupport,
     /// Tools of the repository itself; no crate may use them.
@@ -56,8 +58,8 @@ pub(crate) enum Component {
 
 use Component::{
     Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Fuzz, Genesis, Io, Keys, Kv, Node,
-    P2p, Primitives, Records, Safety, Signer, Sim, Sql, Store, Terminal, TestSupport, Testnet,
-    Tidy, Tree, Types, Zk,
+    P2p, Primitives, Records, Safety, Seeds, Signer, Sim, Sql, Store, Terminal, TestSupport,
+    Testnet, Tidy, Tree, Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
@@ -94,6 +96,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Node,
     Cli,
     Testnet,
+    Seeds,
     TestSupport,
 ];
 
@@ -116,7 +119,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "consensus/sim",
         Sim,
-        &[Primitives, Consensus, Engine, Safety],
+        &[Primitives, Consensus, Engine, Safety, Seeds],
     ),
     ("consensus/*", Engine, &[Primitives, Consensus]),
     ("p2p", P2p, &[Primitives]),
@@ -169,11 +172,12 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),
     ("testnet", Testnet, TESTNET_DEPENDENCIES),
-    ("testnet/crashes", TestSupport, &[]),
+    ("testnet/crashes", TestSupport, &[Seeds]),
     ("testnet/deps", Tidy, &[]),
     ("testnet/e2e", Testnet, TESTNET_DEPENDENCIES),
     ("testnet/kit", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
+    ("testnet/seeds", Seeds, &[]),
     ("testnet/world", Testnet, TESTNET_DEPENDENCIES),
     ("tidy", Tidy, &[]),
     ("fuzz", Fuzz, NODE_DEPENDENCIES),
@@ -205,7 +209,7 @@ impl Policy {
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        matches!(other, Sim | TestSupport) || self.may_use(other)
+        matches!(other, Sim | Seeds | TestSupport) || self.may_use(other)
     }
 
     /// Reports whether the crate is pure: no async, clock, randomness, hash maps or IO.

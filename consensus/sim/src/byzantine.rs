@@ -24,12 +24,12 @@ use std::sync::Arc;
 use pyralog_consensus::{Message, Statement};
 use pyralog_primitives::vote::{SignedProposal, Vote, VoteKind, VotedValue};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, Round};
+use pyralog_seeds::Rng;
 
 use crate::block::{Block, BlockContent};
 use crate::coverage::{Coverage, FaultKind};
 use crate::group::Group;
 use crate::keyring::Keyring;
-use crate::rng::Rng;
 use crate::time::Span;
 
 /// Maximum number of rounds whose pairs of blocks are stored.
@@ -288,7 +288,7 @@ impl Context<'_> {
     /// Creates a different block with the same contents except for the salt.
     fn sibling(&mut self, block: &Block) -> Arc<Block> {
         let sibling = Block::new(BlockContent {
-            salt: self.rng.next(),
+            salt: self.rng.next_u64(),
             ..block.content.clone()
         });
         let sibling = Arc::new(sibling);
@@ -364,7 +364,7 @@ impl Context<'_> {
     fn random_block_id(&mut self) -> BlockId {
         let mut bytes = [0; 32];
         for part in bytes.chunks_mut(8) {
-            part.copy_from_slice(&self.rng.next().to_le_bytes());
+            part.copy_from_slice(&self.rng.next_u64().to_le_bytes());
         }
         BlockId::new(pyralog_primitives::Hash::new(bytes))
     }

@@ -4,11 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_seeds::{Rng, Seed};
+
 use crate::coverage::{Coverage, FaultKind};
 use crate::fault::{Action, Filter, Scope};
 use crate::group::{Group, ProcessId};
 use crate::plan::SpanRange;
-use crate::rng::{Rng, Seed, Stream};
+use crate::stream::Stream;
 use crate::time::{Moment, Span};
 
 /// All links, with the active faults.
@@ -107,13 +109,11 @@ pub(crate) type Arrivals = (Option<Moment>, Option<Moment>);
 impl Network {
     pub(crate) fn new(seed: Seed, count: usize, delay: SpanRange, is_scripted: bool) -> Self {
         let link = |index: usize| Link {
-            rng: Rng::new(
-                seed,
-                Stream::Link {
-                    from: index / count,
-                    to: index % count,
-                },
-            ),
+            rng: Stream::Link {
+                from: index / count,
+                to: index % count,
+            }
+            .rng(seed),
             last: Moment::default(),
         };
         Self {
@@ -145,7 +145,7 @@ impl Network {
             Action::Partition { groups, .. } => ActiveFault::Partition {
                 sides: vec![0; self.count],
                 groups,
-                rng: Rng::new(self.seed, Stream::Fault(index)),
+                rng: Stream::Fault(index).rng(self.seed),
             },
             _ => return,
         };
@@ -191,7 +191,7 @@ impl Network {
         }
         let (seed, count) = (self.seed, self.count);
         let draw = || {
-            let mut rng = Rng::new(seed, Stream::Script { height, round });
+            let mut rng = Stream::Script { height, round }.rng(seed);
             // Usually two sides, so that with the twins both may have a quorum.
             let sides = if rng.chance(80) { 2 } else { 3 };
             (0..count).map(|_| rng.index(sides)).collect::<Vec<_>>()
@@ -282,7 +282,7 @@ impl ActiveFault {
                     info,
                 };
                 let is_filtered = filter.includes(info.kind);
-                let is_lost = is_filtered && Rng::new(seed, stream).chance(*percent);
+                let is_lost = is_filtered && stream.rng(seed).chance(*percent);
                 (is_lost, FaultKind::PersistentLoss)
             }
             Self::LoneDecision { index } => {
@@ -290,7 +290,7 @@ impl ActiveFault {
                     fault: *index,
                     height: info.height,
                 };
-                let lone = LoneValidators::draw(in_flight.count, &mut Rng::new(seed, stream));
+                let lone = LoneValidators::draw(in_flight.count, &mut stream.rng(seed));
                 (lone.drops(from, to, info), FaultKind::LoneDecision)
             }
             Self::Cut {

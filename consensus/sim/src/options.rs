@@ -4,11 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use pyralog_primitives::BlockCount;
+use pyralog_seeds::Seed;
 
 use crate::coverage::FaultKind;
 use crate::fault::Fault;
 use crate::keyring::Signatures;
-use crate::rng::Seed;
 use crate::time::Span;
 
 /// Number of heights that a run must finalize after the faults have ended.

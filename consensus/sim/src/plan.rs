@@ -2,12 +2,13 @@
 
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::{BlockCount, Round};
+use pyralog_seeds::{Rng, Seed};
 
 use crate::byzantine::Misconduct;
 use crate::fault::{Action, Fault, File, Filter, Scope, TornWrite};
 use crate::group::{Group, ProcessId};
 use crate::options::{Options, Scenario};
-use crate::rng::{Rng, Seed, Stream};
+use crate::stream::Stream;
 use crate::time::{Moment, Span};
 
 /// Minimum and maximum duration of the phase with faults. Too low: rounds do not time out in it.
@@ -42,7 +43,7 @@ impl SpanRange {
         if self.0 == self.1 {
             self.0
         } else {
-            Span::new(rng.between(self.0.get(), self.1.get()))
+            Span::new(rng.within(self.0.get()..=self.1.get()))
         }
     }
 }
@@ -93,7 +94,7 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn draw(options: &Options, rule: FinalityRule) -> Self {
-        let mut rng = Rng::new(options.seed, Stream::Plan);
+        let mut rng = Stream::Plan.rng(options.seed);
         match options.scenario {
             Scenario::Chaos => Self::chaos(options, rule, &mut rng),
             Scenario::Twins { twins } => {
@@ -185,12 +186,12 @@ impl Plan {
 
     fn chaos(options: &Options, rule: FinalityRule, rng: &mut Rng) -> Self {
         let (first, last) = FAULT_PHASE_SECONDS;
-        let safety = Moment::new(rng.between(first * 1_000_000, last * 1_000_000));
+        let safety = Moment::new(rng.within(first * 1_000_000..=last * 1_000_000));
         let pace = draw_latencies(rng);
         let workload = match rng.index(4) {
             0 => Workload::Idle,
             1 => Workload::Full,
-            _ => Workload::Every(Span::from_millis(rng.between(50, 1_000))),
+            _ => Workload::Every(Span::from_millis(rng.within(50..=1_000))),
         };
         let is_guarded = rng.chance(50);
         let epoch = rng.chance(40).then(|| draw_epoch(options.seed));
@@ -243,7 +244,7 @@ impl Plan {
 
 /// Draws the number of heights between changes of the validator set: 1 with half of the seeds.
 fn draw_epoch(seed: Seed) -> BlockCount {
-    if Rng::new(seed, Stream::Epochs).chance(50) {
+    if Stream::Epochs.rng(seed).chance(50) {
         BlockCount::new(1)
     } else {
         EPOCH_HEIGHTS
@@ -252,7 +253,7 @@ fn draw_epoch(seed: Seed) -> BlockCount {
 
 /// Draws the rounds of [`Plan::strict_rounds`]; clocks differ with two of five seeds.
 fn draw_strict_rounds(options: &Options) -> Vec<Round> {
-    let mut rng = Rng::new(options.seed, Stream::Clocks);
+    let mut rng = Stream::Clocks.rng(options.seed);
     if !rng.chance(40) {
         return Vec::new();
     }
@@ -286,9 +287,9 @@ fn draw_fork_strategies(rng: &mut Rng) -> &'static [Misconduct] {
 }
 
 fn draw_latencies(rng: &mut Rng) -> Latencies {
-    let delay = rng.between(500, 20_000);
-    let jitter = rng.between(0, 20_000);
-    let sync = rng.between(200, 5_000);
+    let delay = rng.within(500..=20_000);
+    let jitter = rng.within(0..=20_000);
+    let sync = rng.within(200..=5_000);
     Latencies {
         link: SpanRange::micros(delay, delay + jitter),
         sync: SpanRange::micros(sync / 2, sync),
@@ -314,13 +315,13 @@ impl FaultGenerator {
         if self.count > 1 && !self.is_crash_only {
             self.draw_misconduct(rng, &mut actions);
         }
-        for _ in 0..rng.between(FAULT_COUNT.0, FAULT_COUNT.1) {
+        for _ in 0..rng.within(FAULT_COUNT.0..=FAULT_COUNT.1) {
             actions.push(self.draw_action(rng));
         }
         let mut faults = Vec::new();
         for (index, action) in actions.into_iter().enumerate() {
             let mut from = rng.below(self.faults_end.get());
-            let length = 1000 * rng.between(FAULT_MILLIS.0, FAULT_MILLIS.1);
+            let length = 1000 * rng.within(FAULT_MILLIS.0..=FAULT_MILLIS.1);
             let mut until = (from + length).min(self.faults_end.get());
             // These faults need several rounds to do harm, and later rounds are long. So they
             // often last for the whole phase.
@@ -351,7 +352,7 @@ impl FaultGenerator {
             return;
         }
         for filter in [Filter::Proposals, Filter::Decisions] {
-            let percent = rng.between(40, 70);
+            let percent = rng.within(40..=70);
             faults.push(Fault {
                 index: faults.len(),
                 from: Moment::default(),
@@ -363,13 +364,13 @@ impl FaultGenerator {
 
     /// Draws outages, in each of which most processes crash at the same moment.
     fn draw_outages(&self, rng: &mut Rng, faults: &mut Vec<Fault>) {
-        for _ in 0..rng.between(0, OUTAGE_COUNT_MAX) {
+        for _ in 0..rng.within(0..=OUTAGE_COUNT_MAX) {
             let from = Moment::new(rng.below(self.faults_end.get()));
             for who in (0..self.count).map(ProcessId::new) {
                 if rng.chance(25) {
                     continue;
                 }
-                let length = Span::from_millis(rng.between(FAULT_MILLIS.0, 1_000));
+                let length = Span::from_millis(rng.within(FAULT_MILLIS.0..=1_000));
                 faults.push(Fault {
                     index: faults.len(),
                     from,
@@ -409,7 +410,7 @@ impl FaultGenerator {
         let faulty = if rng.chance(25) {
             0
         } else {
-            rng.between(0, most as u64)
+            rng.within(0..=most as u64)
         };
         let faulty = if rng.chance(50) { most as u64 } else { faulty };
         let mut validators: Vec<usize> = (0..self.count).collect();
@@ -417,7 +418,7 @@ impl FaultGenerator {
         for who in validators.into_iter().take(to_count(faulty)) {
             let mut strategies = Misconduct::ALL.to_vec();
             rng.shuffle(&mut strategies);
-            strategies.truncate(to_count(rng.between(1, 3)));
+            strategies.truncate(to_count(rng.within(1..=3)));
             for misconduct in strategies {
                 let who = ProcessId::new(who);
                 actions.push(Action::Misbehave { who, misconduct });
@@ -441,23 +442,23 @@ impl FaultGenerator {
         let who = self.draw_process(rng);
         match rng.index(18) {
             0 | 1 => Action::Lose {
-                percent: rng.between(5, 70),
+                percent: rng.within(5..=70),
                 scope: self.draw_scope(rng),
             },
             2 => Action::Duplicate {
-                percent: rng.between(5, 60),
+                percent: rng.within(5..=60),
             },
             3 => Action::Reorder {
-                jitter: Span::from_millis(rng.between(5, 200)),
+                jitter: Span::from_millis(rng.within(5..=200)),
             },
             4 => Action::Delay {
-                extra: Span::from_millis(rng.between(20, 1_000)),
+                extra: Span::from_millis(rng.within(20..=1_000)),
                 scope: self.draw_scope(rng),
             },
             5 => self.draw_cut(who, rng),
             6 | 7 => Action::Partition {
-                groups: rng.between(2, 3),
-                shift_interval: Span::from_millis(rng.between(100, 1_500)),
+                groups: rng.within(2..=3),
+                shift_interval: Span::from_millis(rng.within(100..=1_500)),
             },
             8 => Action::Crash {
                 who,
@@ -474,7 +475,7 @@ impl FaultGenerator {
             15 | 16 => Action::LoneDecision,
             12 => Action::Skew {
                 who,
-                permille: rng.between(300, 3_000),
+                permille: rng.within(300..=3_000),
             },
             _ => self.draw_disk_fault(who, rng),
         }
@@ -504,7 +505,7 @@ impl FaultGenerator {
         if rng.chance(50) {
             return Action::SlowDisk {
                 who,
-                factor: rng.between(3, 60),
+                factor: rng.within(3..=60),
             };
         }
         let file = if self.is_guarded && rng.chance(50) {
@@ -523,8 +524,8 @@ impl FaultGenerator {
 fn draw_persistent_loss(rng: &mut Rng) -> Action {
     let filter = *rng.pick(&[Filter::All, Filter::Preparations, Filter::Decisions]);
     let percent = match filter {
-        Filter::Decisions => rng.between(40, 95),
-        _ => rng.between(10, 50),
+        Filter::Decisions => rng.within(40..=95),
+        _ => rng.within(10..=50),
     };
     Action::PersistentLoss { filter, percent }
 }

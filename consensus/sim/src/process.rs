@@ -9,13 +9,13 @@ use pyralog_primitives::{BlockId, Height};
 use pyralog_safety::disk::MemoryDisk;
 use pyralog_safety::guard::Guard;
 use pyralog_safety::wal::Wal;
+use pyralog_seeds::Rng;
 
 use crate::block::{Block, FinalizedBlock};
 use crate::byzantine::Strategies;
 use crate::fault::{File, TornWrite};
 use crate::group::ProcessId;
 use crate::invariant::EvidenceMonitor;
-use crate::rng::Rng;
 use crate::time::{Moment, Span};
 
 /// Maximum number of stored bodies of blocks that are not final. Too low: proposals of a few

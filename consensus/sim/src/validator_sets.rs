@@ -13,9 +13,10 @@ use std::sync::Arc;
 use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{BlockCount, Height, VotingPower};
+use pyralog_seeds::Seed;
 
 use crate::keyring::Keyring;
-use crate::rng::{Rng, Seed, Stream};
+use crate::stream::Stream;
 
 /// Maximum number of attempts to draw a set that satisfies the invariant. After that, the set
 /// consists of all validators with equal power.
@@ -100,14 +101,14 @@ impl ValidatorSets {
     }
 
     fn draw(&self, epoch: u64) -> Vec<Validator> {
-        let mut rng = Rng::new(self.seed, Stream::ValidatorSet { epoch });
+        let mut rng = Stream::ValidatorSet { epoch }.rng(self.seed);
         for _ in 0..DRAW_COUNT_MAX {
             let (mut members, mut faulty, mut total) = (Vec::new(), 0, 0);
             for (validator, is_faulty) in self.all.iter().zip(&self.faulty) {
                 if rng.chance(20) {
                     continue;
                 }
-                let power = rng.between(1, POWER_MAX);
+                let power = rng.within(1..=POWER_MAX);
                 total += power;
                 faulty += if *is_faulty { power } else { 0 };
                 members.push(Validator {

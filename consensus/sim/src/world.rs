@@ -36,8 +36,8 @@ use crate::plan::{Plan, Workload};
 use crate::process::{Behavior, Clock, Process};
 use crate::protocol::Protocol;
 use crate::queue::Queue;
-use crate::rng::{Rng, Stream};
 use crate::statements::StatementsByHeight;
+use crate::stream::Stream;
 use crate::time::{Moment, Span};
 use crate::trace::{Trace, TraceSink};
 use crate::validator_sets::ValidatorSets;
@@ -154,7 +154,7 @@ impl<'a, P: Protocol> World<'a, P> {
             .with_fork(is_fork && plan.epoch_length.is_some());
         let count = validators + plan.twins.len();
         let is_scripted = matches!(options.scenario, Scenario::Twins { .. });
-        let bits = u128::from(Rng::new(seed, Stream::Fault(usize::MAX)).next());
+        let bits = u128::from(Stream::Fault(usize::MAX).rng(seed).next_u64());
         let anyone = Group::from_bits(bits | bits << 64);
         let mut world = Self {
             genesis: GenesisHash::new(Domain::Genesis.hash(&seed.get().to_le_bytes())),
@@ -410,7 +410,7 @@ fn new_process<E>(id: usize, options: &Options, plan: &Plan) -> Process<E> {
         paused_until: Moment::default(),
         sync_factor: 1,
         clock: Clock::new(Moment::default(), Clock::NORMAL_SPEED),
-        rng: Rng::new(options.seed, Stream::Process(id)),
+        rng: Stream::Process(id).rng(options.seed),
         planned_crash: None,
         wal_disk: pyralog_safety::disk::MemoryDisk::new(),
         guard_disk: pyralog_safety::disk::MemoryDisk::new(),

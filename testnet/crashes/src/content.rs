@@ -132,7 +132,8 @@ fn offset_in_chunk(at: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::TestRng;
+    use crate::Seed;
+    use crate::image::crash_point_rng;
 
     fn bytes(content: &Content) -> Vec<u8> {
         let mut bytes = vec![0; usize::try_from(content.length()).unwrap()];
@@ -150,13 +151,13 @@ mod tests {
 
     #[test]
     fn chunks_behave_like_a_vector() {
-        let mut dice = TestRng::new(5, 0);
+        let mut rng = crash_point_rng(Seed::new(5), 0);
         let mut content = Content::default();
         let mut model = Vec::new();
         for _ in 0..2_000 {
-            let offset = dice.below(4 * CHUNK_BYTES);
-            let length = 1 + dice.below(2 * CHUNK_BYTES);
-            match dice.below(4) {
+            let offset = rng.index(4 * CHUNK_BYTES);
+            let length = 1 + rng.index(2 * CHUNK_BYTES);
+            match rng.index(4) {
                 0 => {
                     content.resize(offset as u64);
                     model.resize(offset, 0);
@@ -171,7 +172,7 @@ mod tests {
                     model.resize(model.len().max(offset), 0);
                 }
                 _ => {
-                    let piece = dice.garbage(length);
+                    let piece = rng.bytes(length);
                     content.write(offset as u64, &piece);
                     model_write(&mut model, offset, &piece);
                 }

@@ -8,11 +8,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::Seed;
+use pyralog_seeds::{Rng, Seed};
+
 use crate::content::Content;
 use crate::operation::{Mark, NodeId, Operation};
 use crate::power_failure::{OutcomeCounts, PowerFailure, RetainedNames, TailContent};
-use crate::rng::TestRng;
 use crate::state::{DurableContent, Names, State};
 
 /// File or directory of an image.
@@ -42,11 +42,17 @@ pub(crate) struct CrashPoint {
     pub(crate) last_mark: Option<Mark>,
 }
 
+/// Returns the generator of a crash point. Neighbouring points of one seed differ in all choices.
+pub(crate) fn crash_point_rng(seed: Seed, at: usize) -> Rng {
+    let offset = (at as u64).wrapping_mul(0xd6e8_feb8_6659_fd93);
+    Rng::new(Seed::new(Rng::new(seed).next_u64() ^ offset))
+}
+
 impl Image {
     /// Draws the outcomes of all operations that are pending in `state`.
     pub(crate) fn draw(state: &State, journal: &[Operation], cut: CrashPoint) -> Self {
-        let dice = TestRng::new(cut.seed.get(), cut.at);
-        let mut cutting = PowerFailure::new(journal, cut.tails, dice);
+        let rng = crash_point_rng(cut.seed, cut.at);
+        let mut cutting = PowerFailure::new(journal, cut.tails, rng);
         let kept = RetainedNames::draw(state, &mut cutting);
         let mut entries = BTreeMap::new();
         walk(

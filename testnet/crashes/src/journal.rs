@@ -1,30 +1,15 @@
 //! Journal of the recorded operations, and images of power failures between them.
 
-use crate::image::{CrashPoint, Image};
+use pyralog_seeds::Seed;
+
+use crate::image::{CrashPoint, Image, crash_point_rng};
 use crate::operation::{Mark, Operation};
 use crate::power_failure::TailContent;
-use crate::rng::TestRng;
 use crate::state::State;
 
 /// Checkpoint interval. Too low: copies of the state take memory. Too high: each image
 /// takes longer.
 const OPERATIONS_PER_CHECKPOINT: usize = 128;
-
-/// Seed of all random choices of an image.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Seed(u64);
-
-impl Seed {
-    /// Creates a seed from a number.
-    pub const fn new(raw: u64) -> Self {
-        Self(raw)
-    }
-
-    /// Returns the seed as a number.
-    pub const fn get(self) -> u64 {
-        self.0
-    }
-}
 
 /// All operations on the watched directory, in the order in which they took effect.
 #[derive(Debug)]
@@ -125,7 +110,7 @@ impl Journal {
     /// Returns `count` images over the whole journal, in the order of their crash points.
     /// Half of them are at and right after syncs and marks, where durability is promised.
     pub fn crashes(&self, count: usize, seed: Seed) -> impl Iterator<Item = Image> {
-        let mut dice = TestRng::new(seed.get(), 0);
+        let mut rng = crash_point_rng(seed, 0);
         let promises: Vec<usize> = self
             .syncs
             .iter()
@@ -134,12 +119,12 @@ impl Journal {
             .collect();
         let mut cuts: Vec<(usize, Seed)> = (0..count)
             .map(|_| {
-                let at = if promises.is_empty() || dice.coin() {
-                    dice.below(self.len() + 1)
+                let at = if promises.is_empty() || rng.one_in(2) {
+                    rng.index(self.len() + 1)
                 } else {
-                    promises[dice.below(promises.len())] + dice.below(2)
+                    promises[rng.index(promises.len())] + rng.index(2)
                 };
-                (at, Seed::new(dice.next()))
+                (at, Seed::new(rng.next_u64()))
             })
             .collect();
         cuts.sort_unstable();

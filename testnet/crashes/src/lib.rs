@@ -101,7 +101,6 @@ mod power_failure;
 pub mod process;
 mod recorder;
 mod recording;
-mod rng;
 mod scratch;
 mod state;
 #[allow(
@@ -111,8 +110,9 @@ mod state;
 mod symbols;
 
 pub use image::Image;
-pub use journal::{Journal, Seed};
+pub use journal::Journal;
 pub use operation::Mark;
 pub use power_failure::{OutcomeCounts, TailContent};
+pub use pyralog_seeds::Seed;
 pub use recording::{Recording, RecordingError};
 pub use scratch::Scratch;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_seeds::Rng;
+
 use crate::content::Content;
 use crate::operation::{NodeId, Operation};
-use crate::rng::TestRng;
 use crate::state::{DurableContent, Names, Node, State, apply_to_content};
 
 /// Size of a disk sector. Writes tear between sectors, or inside one.
@@ -55,11 +56,11 @@ enum OutcomePattern {
 }
 
 impl OutcomePattern {
-    fn draw(dice: &mut TestRng, pending: usize) -> Self {
-        match dice.below(6) {
+    fn draw(rng: &mut Rng, pending: usize) -> Self {
+        match rng.index(6) {
             0 => Self::AllKept,
             1 => Self::AllDropped,
-            2 | 3 => Self::KeptUpTo(dice.below(pending)),
+            2 | 3 => Self::KeptUpTo(rng.index(pending)),
             _ => Self::Mixed,
         }
     }
@@ -75,18 +76,18 @@ enum Outcome {
 pub(crate) struct PowerFailure<'a> {
     pub(crate) journal: &'a [Operation],
     pub(crate) tails: TailContent,
-    pub(crate) rng: TestRng,
+    pub(crate) rng: Rng,
     pub(crate) counts: OutcomeCounts,
     /// Sectors of the current file that lost a write, and with it all later ones.
     lost: BTreeSet<u64>,
 }
 
 impl<'a> PowerFailure<'a> {
-    pub(crate) fn new(journal: &'a [Operation], tails: TailContent, dice: TestRng) -> Self {
+    pub(crate) fn new(journal: &'a [Operation], tails: TailContent, rng: Rng) -> Self {
         Self {
             journal,
             tails,
-            rng: dice,
+            rng,
             counts: OutcomeCounts::default(),
             lost: BTreeSet::new(),
         }
@@ -106,7 +107,7 @@ impl<'a> PowerFailure<'a> {
                 OutcomePattern::KeptUpTo(last) if index < last => Outcome::Kept,
                 OutcomePattern::KeptUpTo(last) if index == last => Outcome::Torn,
                 OutcomePattern::AllDropped | OutcomePattern::KeptUpTo(_) => Outcome::Dropped,
-                OutcomePattern::Mixed => match self.rng.below(4) {
+                OutcomePattern::Mixed => match self.rng.index(4) {
                     0 => Outcome::Dropped,
                     1 => Outcome::Torn,
                     _ => Outcome::Kept,
@@ -121,7 +122,7 @@ impl<'a> PowerFailure<'a> {
         let fate = match (fate, operation) {
             (Outcome::Torn, Operation::Write { bytes, .. }) if bytes.len() > 1 => Outcome::Torn,
             // A single byte, a new length and a hole are atomic: they cannot be torn.
-            (Outcome::Torn, _) if self.rng.coin() => Outcome::Kept,
+            (Outcome::Torn, _) if self.rng.one_in(2) => Outcome::Kept,
             (Outcome::Torn, _) => Outcome::Dropped,
             (fate, _) => fate,
         };
@@ -177,18 +178,18 @@ impl<'a> PowerFailure<'a> {
     /// Writes a part: up to a byte, up to a sector, or some of the sectors.
     fn tear(&mut self, content: &mut Content, offset: u64, bytes: &[u8]) {
         let sectors = sectors(offset, bytes);
-        let way = self.rng.below(3);
+        let way = self.rng.index(3);
         if way == 0 || sectors.len() == 1 {
-            let (kept, rest) = bytes.split_at(1 + self.rng.below(bytes.len() - 1));
+            let (kept, rest) = bytes.split_at(1 + self.rng.index(bytes.len() - 1));
             self.write_retained(content, offset, kept);
             return self.mark_lost(offset + kept.len() as u64, rest);
         }
-        let kept = 1 + self.rng.below(sectors.len() - 1);
+        let kept = 1 + self.rng.index(sectors.len() - 1);
         for (index, (at, piece)) in sectors.into_iter().enumerate() {
             let is_there = if way == 1 {
                 index < kept
             } else {
-                self.rng.coin()
+                self.rng.one_in(2)
             };
             if is_there {
                 self.write_retained(content, at, piece);
@@ -206,13 +207,13 @@ impl<'a> PowerFailure<'a> {
             return false;
         };
         let missing = usize::try_from(missing).unwrap_or(usize::MAX);
-        let length = if self.rng.coin() {
+        let length = if self.rng.one_in(2) {
             missing
         } else {
-            1 + self.rng.below(missing)
+            1 + self.rng.index(missing)
         };
-        match (self.tails, self.rng.below(4)) {
-            (TailContent::Garbage, 0) => content.write(start, &self.rng.garbage(length)),
+        match (self.tails, self.rng.index(4)) {
+            (TailContent::Garbage, 0) => content.write(start, &self.rng.bytes(length)),
             (TailContent::Garbage | TailContent::Zeros, 1) => content.extend(start + length as u64),
             _ => return false,
         }
@@ -244,10 +245,10 @@ impl RetainedNames {
         let draws = state.ids().map(|id| {
             let node = state.node(id);
             let pending = node.pending.len();
-            match (&node.durable, pending, cutting.rng.below(4)) {
+            match (&node.durable, pending, cutting.rng.index(4)) {
                 (DurableContent::File(_), ..) | (_, 0, _) | (.., 0) => 0,
                 (.., 1) => pending,
-                _ => cutting.rng.below(pending + 1),
+                _ => cutting.rng.index(pending + 1),
             }
         });
         let mut kept = Self(draws.collect());

@@ -3,10 +3,11 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use pyralog_seeds::each_seed;
 use pyralog_sim::{Protocol, Seed};
 use pyralog_world::{Faults, Outcome, run};
 
-use super::seeds::{each_seed, heading};
+use super::sweep::heading;
 use super::{SimArgs, SimError};
 
 /// Number of transfers that clients send: enough for some blocks under each fault.
@@ -39,7 +40,7 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
     };
     let one = |seed: Seed| {
         let options = pyralog_world::Options {
-            seed: pyralog_world::Seed::new(seed.get()),
+            seed,
             validators,
             transfers,
             has_sql: faults == Faults::Benign,
@@ -60,7 +61,7 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
         validators,
         first: args.seed,
         seeds: args.seeds,
-        totals: each_seed(args.seed, args.seeds, one, |total, one| *total += *one)?,
+        totals: each_seed(args.seed, args.seeds, one, |total, one| *total += one)?,
         time: start.elapsed(),
     })
 }

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use pyralog_seeds::{each_seed, format_minutes};
 use pyralog_sim::{Coverage, Options, Outcome, Protocol, Seed, Simulation, Span};
 
 use super::SimError;
-use super::seeds::{each_seed, heading};
 
 /// Report over many seeds.
 #[derive(Debug)]
@@ -43,7 +43,9 @@ pub(super) fn sweep<P: Protocol + Sync>(
         };
         Simulation::new(protocol, options).run_and_shrink()
     };
-    let totals = each_seed(options.seed, seeds, run, Totals::add);
+    let totals = each_seed(options.seed, seeds, run, |totals: &mut Totals, outcome| {
+        totals.add(&outcome);
+    });
     let totals = totals.map_err(SimError::Violated)?;
     Ok(EngineSweepReport {
         engine: protocol.name(),
@@ -92,6 +94,21 @@ impl fmt::Display for EngineSweepReport {
         )?;
         write!(f, "{}", totals.coverage)
     }
+}
+
+/// Returns the first line of a report.
+pub(super) fn heading(
+    what: &str,
+    validators: usize,
+    first: Seed,
+    seeds: u64,
+    time: Duration,
+) -> String {
+    let plural = if seeds == 1 { "" } else { "s" };
+    let time = format_minutes(time);
+    format!(
+        "{what}, {validators} validators: no violation in {seeds} seed{plural} from {first}, {time}"
+    )
 }
 
 #[cfg(test)]

@@ -14,10 +14,10 @@ use pyralog_primitives::attestation::EpochCheckpoint;
 use pyralog_primitives::block::Seal;
 use pyralog_primitives::vote::{SignedProposal, Vote, VoteKind};
 use pyralog_primitives::{BlockId, Epoch, Era, GenesisHash, Height, Round, SecretKey, Signature};
+use pyralog_seeds::{Rng, Seed};
 
 use crate::fault::Micros;
 use crate::genesis::key;
-use crate::rng::TestRng;
 
 /// Number of the faulty validator.
 pub(crate) const ADVERSARY: u8 = 0;
@@ -33,7 +33,7 @@ pub(crate) struct Adversary {
     genesis: GenesisHash,
     /// Set if the consensus has rounds, and tolerates false statements.
     can_forge: bool,
-    chance: TestRng,
+    rng: Rng,
     loss_percent: u64,
     delay_percent: u64,
     replace_percent: u64,
@@ -45,8 +45,8 @@ pub(crate) struct Adversary {
 }
 
 impl Adversary {
-    pub(crate) fn new(genesis: &Genesis, seed: u64) -> Self {
-        let mut chance = TestRng::new(!seed);
+    pub(crate) fn new(genesis: &Genesis, seed: Seed) -> Self {
+        let mut rng = Rng::new(Seed::new(!seed.get()));
         Self {
             key: key(ADVERSARY),
             genesis: genesis.hash(),
@@ -54,10 +54,10 @@ impl Adversary {
                 genesis.consensus().kind(),
                 ConsensusKind::Tendermint | ConsensusKind::Pbft | ConsensusKind::Zoned
             ),
-            loss_percent: chance.between(0, 30),
-            delay_percent: chance.between(0, 50),
-            replace_percent: chance.between(20, 80),
-            chance,
+            loss_percent: rng.within(0..30),
+            delay_percent: rng.within(0..50),
+            replace_percent: rng.within(20..80),
+            rng,
             messages: VecDeque::new(),
             blocks: Default::default(),
             checkpoints: Vec::new(),
@@ -86,25 +86,25 @@ impl Adversary {
     /// Returns the messages that one peer gets instead of this one, each with its added delay.
     pub(crate) fn tamper(&mut self, message: &NetworkMessage) -> Vec<(Micros, NetworkMessage)> {
         let mut sent = Vec::new();
-        if self.chance.bool_with_percent(20) {
-            sent.push(self.messages[self.chance.index(self.messages.len())].clone());
+        if self.rng.chance(20) {
+            sent.push(self.messages[self.rng.index(self.messages.len())].clone());
         }
         let mut message = message.clone();
         if let Some((height, block)) = subject_of(&message).filter(|_| self.can_forge) {
             sent.push(self.invent(height, block).into());
             if let NetworkMessage::Consensus(message) = &mut message
-                && self.chance.bool_with_percent(self.replace_percent)
+                && self.rng.chance(self.replace_percent)
             {
                 self.replace_block(message);
             }
         }
         // Evidence soon removes the validator, so it lies less often here.
         if let NetworkMessage::Block(BlockMessage::Forks(message)) = &mut message
-            && self.chance.bool_with_percent(self.replace_percent / 4)
+            && self.rng.chance(self.replace_percent / 4)
         {
             self.recombine(message);
         }
-        if !self.chance.bool_with_percent(self.loss_percent) {
+        if !self.rng.chance(self.loss_percent) {
             sent.push(message);
         }
         sent.into_iter()
@@ -113,8 +113,8 @@ impl Adversary {
     }
 
     fn draw_delay(&mut self) -> Micros {
-        if self.chance.bool_with_percent(self.delay_percent) {
-            self.chance.between(0, DELAY_MAX)
+        if self.rng.chance(self.delay_percent) {
+            self.rng.within(0..DELAY_MAX)
         } else {
             0
         }
@@ -122,8 +122,8 @@ impl Adversary {
 
     /// Signs a statement of any kind about a block, for an early round of this height or the next.
     fn invent(&mut self, height: Height, block: BlockId) -> Message {
-        let height = Height::new(height.get() + self.chance.between(0, 2));
-        let round = Round::new([0, 0, 1, 2][self.chance.index(4)]);
+        let height = Height::new(height.get() + self.rng.within(0..2));
+        let round = Round::new([0, 0, 1, 2][self.rng.index(4)]);
         let (validator, signature) = (
             self.key.public_key().address(),
             Signature::new([0; Signature::BYTES]),
@@ -138,7 +138,7 @@ impl Adversary {
                 signature,
             })
         };
-        let mut message = match self.chance.index(4) {
+        let mut message = match self.rng.index(4) {
             0 => vote(VoteKind::Prevote),
             1 => vote(VoteKind::Precommit),
             2 => Message::Proposal(Proposal {
@@ -169,8 +169,8 @@ impl Adversary {
 
     /// Replaces the block of a proposal or a vote with one of the latest ones.
     fn replace_block(&mut self, message: &mut Message) {
-        let blocks = &self.blocks[self.chance.index(2)];
-        let Some(&block) = blocks.iter().nth_back(self.chance.index(2)) else {
+        let blocks = &self.blocks[self.rng.index(2)];
+        let Some(&block) = blocks.iter().nth_back(self.rng.index(2)) else {
             return;
         };
         match message {
@@ -184,7 +184,7 @@ impl Adversary {
     /// Signs its attestations and headers again, with parts of recent checkpoints.
     fn recombine(&mut self, message: &mut ForkMessage) {
         let own = self.key.public_key().address();
-        let Some(&other) = self.checkpoints.iter().nth_back(self.chance.index(4)) else {
+        let Some(&other) = self.checkpoints.iter().nth_back(self.rng.index(4)) else {
             return;
         };
         match message {
@@ -195,7 +195,7 @@ impl Adversary {
                     .filter(|one| one.validator == own)
                 {
                     let link = &mut one.link;
-                    match self.chance.index(5) {
+                    match self.rng.index(5) {
                         0 => link.source = other,
                         1 => {
                             link.target = EpochCheckpoint {

@@ -9,10 +9,10 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, TransactionId};
+use pyralog_seeds::Rng;
 use pyralog_sql::shared::{Command, Definition, MemoryDatabase, SchemaChanges};
 
 use crate::genesis::{key, sign};
-use crate::rng::TestRng;
 use crate::store::Store;
 
 /// Numbers of the keys of the clients. The first one owns the database.
@@ -61,7 +61,7 @@ impl Bank {
         client: u8,
         genesis: &Genesis,
         store: &Store,
-        rng: &mut TestRng,
+        rng: &mut Rng,
     ) -> Option<Transaction> {
         let sent = self.sent.entry(client).or_default();
         if sent.last().is_some_and(|last| !store.is_final(last)) {
@@ -137,9 +137,9 @@ fn copy(store: &Store) -> MemoryDatabase {
 }
 
 /// Returns statements that often conflict with others.
-fn draw_statements(entry: usize, rng: &mut TestRng) -> String {
-    let [source, target, card, pin] = [(); 4].map(|()| rng.between(1, 5));
-    let amount = rng.between(1, 80);
+fn draw_statements(entry: usize, rng: &mut Rng) -> String {
+    let [source, target, card, pin] = [(); 4].map(|()| rng.within(1..5));
+    let amount = rng.within(1..80);
     let change = match rng.index(10) {
         0 | 1 => format!("INSERT INTO cards VALUES ({card}, {pin})"),
         2 => format!("DELETE FROM cards WHERE id = {card}"),

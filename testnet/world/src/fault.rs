@@ -2,8 +2,7 @@
 
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::Crash;
-
-use crate::rng::TestRng;
+use pyralog_seeds::Rng;
 
 /// Simulated time, in microseconds.
 pub(crate) type Micros = u64;
@@ -56,16 +55,16 @@ pub(crate) enum UnsyncedOutcome {
 }
 
 impl UnsyncedOutcome {
-    fn draw(chance: &mut TestRng) -> Self {
-        let percent = chance.between(0, 101);
-        match chance.between(0, 5) {
+    fn draw(rng: &mut Rng) -> Self {
+        let percent = rng.within(0..101);
+        match rng.within(0..5) {
             0 => Self::Lost,
             1 => Self::Kept,
             2 => Self::Torn { percent },
             3 => Self::Zeroed { percent },
             _ => Self::Garbled {
                 percent,
-                seed: chance.next(),
+                seed: rng.next_u64(),
             },
         }
     }
@@ -95,46 +94,46 @@ impl UnsyncedOutcome {
 
 /// Draws the faults of a simulation with `count` processes. `has_amnesia` allows the loss
 /// of logs.
-pub(crate) fn draw(chance: &mut TestRng, count: usize, has_amnesia: bool) -> Vec<Fault> {
+pub(crate) fn draw(rng: &mut Rng, count: usize, has_amnesia: bool) -> Vec<Fault> {
     // If several processes abstained at a height, there might be no quorum left.
-    let amnesiac = chance.index(count);
-    let fault = |chance: &mut TestRng| {
-        let from = chance.between(0, FAULTS_END - 1_000_000);
-        let until = (from + chance.between(50_000, SPAN_MAX)).min(FAULTS_END);
-        let who = chance.index(count);
-        let kind = match chance.between(0, 12) {
+    let amnesiac = rng.index(count);
+    let fault = |rng: &mut Rng| {
+        let from = rng.within(0..FAULTS_END - 1_000_000);
+        let until = (from + rng.within(50_000..SPAN_MAX)).min(FAULTS_END);
+        let who = rng.index(count);
+        let kind = match rng.within(0..12) {
             0..=2 => Kind::Crash {
                 who,
-                tear: UnsyncedOutcome::draw(chance),
+                tear: UnsyncedOutcome::draw(rng),
             },
             3 => Kind::Blackout {
-                tear: UnsyncedOutcome::draw(chance),
+                tear: UnsyncedOutcome::draw(rng),
             },
             4 => Kind::Pause { who },
             5 | 6 => Kind::Partition {
-                group: chance.between(1, 1 << count),
+                group: rng.within(1..1 << count),
             },
             7 => Kind::Loss {
-                percent: chance.between(1, 50),
+                percent: rng.within(1..50),
             },
             8 => Kind::SlowDisk {
                 who,
-                factor: chance.between(2, 50),
+                factor: rng.within(2..50),
             },
             // A lone validator would abstain for ever.
             9 | 10 if has_amnesia && count > 1 => Kind::Amnesia { who: amnesiac },
             _ => Kind::Skew {
                 who,
-                millis: i64::try_from(chance.between(0, 4_000)).unwrap_or_default() - 2_000,
+                millis: i64::try_from(rng.within(0..4_000)).unwrap_or_default() - 2_000,
             },
         };
         let until = match kind {
             // The restart must be soon enough to reach the same height.
-            Kind::Amnesia { .. } => from + chance.between(10_000, AMNESIA_SPAN_MAX),
+            Kind::Amnesia { .. } => from + rng.within(10_000..AMNESIA_SPAN_MAX),
             _ => until,
         };
         Fault { from, until, kind }
     };
-    let number = chance.between(0, FAULT_COUNT_MAX + 1);
-    (0..number).map(|_| fault(chance)).collect()
+    let number = rng.within(0..=FAULT_COUNT_MAX);
+    (0..number).map(|_| fault(rng)).collect()
 }

@@ -26,7 +26,7 @@
 //! - At the end, the tables of a shared database show each successful transaction once, and satisfy their
 //!   constraints. Without staking and mining, balances and burned fees add up to the initial supply.
 //!
-//! All random choices come from one [`Seed`], so a failed run can be replayed.
+//! All random choices come from one [`Seed`](pyralog_seeds::Seed), so a failed run can be replayed.
 
 mod adversary;
 mod bank;
@@ -36,9 +36,8 @@ mod genesis;
 mod inclusion;
 mod node;
 mod recorded_engine;
-mod rng;
 mod store;
 mod world;
 
 pub use checks::InvariantViolation;
-pub use world::{Faults, NODE_COUNT_MAX, Options, Outcome, Seed, run};
+pub use world::{Faults, NODE_COUNT_MAX, Options, Outcome, run};

@@ -16,6 +16,7 @@ use pyralog_p2p::PeerId;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::vote::Evidence;
 use pyralog_primitives::{Address, BlockId, Height, TransactionId};
+use pyralog_seeds::{Rng, Seed};
 
 use crate::adversary::{ADVERSARY, Adversary};
 use crate::bank::{Bank, CLIENTS};
@@ -24,7 +25,6 @@ use crate::fault::{self, FAULTS_END, Fault, Kind, Micros, UnsyncedOutcome};
 use crate::genesis::{MINING_SPAN, genesis, key, transfer};
 use crate::inclusion::InclusionChecker;
 use crate::node::Node;
-use crate::rng::TestRng;
 use crate::store::{Pending, Store};
 
 /// Time limit of a simulation: all expected events have happened by then.
@@ -76,22 +76,6 @@ pub enum Faults {
     Benign,
     /// The same, but instead of losing its logs, one validator replays and recombines messages.
     Byzantine,
-}
-
-/// Seed of a simulation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seed(u64);
-
-impl Seed {
-    /// Creates a seed from a number.
-    pub const fn new(raw: u64) -> Self {
-        Self(raw)
-    }
-
-    /// Returns the seed as a number.
-    pub const fn get(self) -> u64 {
-        self.0
-    }
 }
 
 /// Counts of what a simulation exercised.
@@ -165,7 +149,7 @@ struct World<E, F> {
     engine: F,
     genesis: Genesis,
     nodes: Vec<Node<E>>,
-    chance: TestRng,
+    rng: Rng,
     now: Micros,
     /// Scheduled events, by time and sequence number: the node, its number of restarts,
     /// and the event.
@@ -198,19 +182,19 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         let nodes: Vec<Node<E>> = (0..options.validators)
             .map(|number| Node::new(key(number), &genesis))
             .collect();
-        let mut chance = TestRng::new(options.seed.get());
+        let mut rng = Rng::new(options.seed);
         let has_amnesia = options.faults == Faults::Benign;
-        let faults = fault::draw(&mut chance, nodes.len(), has_amnesia);
+        let faults = fault::draw(&mut rng, nodes.len(), has_amnesia);
         let mut world = Self {
             engine,
             nodes,
-            chance,
+            rng,
             now: 0,
             queue: BTreeMap::new(),
             count: 0,
             faults,
             adversary: (options.faults == Faults::Byzantine)
-                .then(|| Adversary::new(&genesis, options.seed.get())),
+                .then(|| Adversary::new(&genesis, options.seed)),
             has_idle_work: options.has_idle_work,
             scheduled_actions: BTreeMap::new(),
             transfers: BTreeMap::new(),
@@ -224,7 +208,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             let transaction = transfer(&world.genesis, number);
             let id = transaction.id();
             world.transfers.insert(id, transaction);
-            let at = world.chance.between(0, FAULTS_END);
+            let at = world.rng.within(0..FAULTS_END);
             world.schedule_action(at, ScheduledAction::SendTransfer(id));
         }
         for client in CLIENTS.filter(|_| options.has_sql) {
@@ -261,7 +245,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             begun.map_err(|what| InvariantViolation::UnexpectedEvent { node: who, what })?;
         self.execute_all(who, commands)?;
         if self.genesis.consensus().mining().is_some() {
-            let at = self.now + self.chance.between(0, MINING_SPAN);
+            let at = self.now + self.rng.within(0..MINING_SPAN);
             self.schedule_at(who, at, NodeEvent::Mine);
         }
         for other in 0..self.nodes.len() {
@@ -373,10 +357,10 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         if next < FAULTS_END {
             self.schedule_action(next, ScheduledAction::SendSql(client));
         }
-        let store = &self.nodes[self.chance.index(self.nodes.len())].store;
+        let store = &self.nodes[self.rng.index(self.nodes.len())].store;
         let Some(transaction) =
             self.bank
-                .next_transaction(client, &self.genesis, store, &mut self.chance)
+                .next_transaction(client, &self.genesis, store, &mut self.rng)
         else {
             return Ok(());
         };
@@ -412,17 +396,17 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             return Ok(());
         }
         let transaction = self.transfers[&id].clone();
-        let who = self.chance.index(self.nodes.len());
+        let who = self.rng.index(self.nodes.len());
         self.schedule_action(self.now + RESEND_SPAN, ScheduledAction::SendTransfer(id));
         if self.nodes[who].running.is_none() {
             return Ok(());
         }
         for other in (0..self.nodes.len()).filter(|other| *other != who) {
-            if self.chance.bool_with_percent(GOSSIP_LOSS_PERCENT) || self.is_lost(who, other) {
+            if self.rng.chance(GOSSIP_LOSS_PERCENT) || self.is_lost(who, other) {
                 self.outcome.lost += 1;
                 continue;
             }
-            let at = self.now + self.chance.between(LINK_SPAN.start, LINK_SPAN.end);
+            let at = self.now + self.rng.within(LINK_SPAN);
             self.schedule_at(other, at, NodeEvent::Submit(Box::new(transaction.clone())));
         }
         self.submit(who, transaction)
@@ -492,7 +476,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
     }
 
     fn schedule_after(&mut self, who: usize, span: Range<Micros>, event: Event) {
-        let at = self.now + self.chance.between(span.start, span.end);
+        let at = self.now + self.rng.within(span);
         self.schedule_at(who, at, NodeEvent::Handle(event));
     }
 
@@ -505,7 +489,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             self.execute(who, command)?;
         }
         // The driver does its idle work now, or a little later.
-        if self.has_idle_work && self.chance.bool_with_percent(50) {
+        if self.has_idle_work && self.rng.chance(50) {
             self.run_idle_work(who)?;
         }
         let wake = self.nodes[who].next_wake();
@@ -679,8 +663,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 has_pending,
             },
         );
-        let span =
-            self.chance.between(DISK_SPAN.start, DISK_SPAN.end) * self.nodes[who].disk_factor;
+        let span = self.rng.within(DISK_SPAN) * self.nodes[who].disk_factor;
         let Some(running) = &mut self.nodes[who].running else {
             return;
         };
@@ -764,7 +747,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 if let NetworkMessage::Consensus(message) = &message {
                     self.safety_checker.record_prevote(message);
                 }
-                let at = self.now + delay + self.chance.between(LINK_SPAN.start, LINK_SPAN.end);
+                let at = self.now + delay + self.rng.within(LINK_SPAN);
                 let message = Box::new(message);
                 self.schedule_at(other, at, NodeEvent::Receive { from: own, message });
             }
@@ -778,7 +761,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         for fault in self.faults.iter().filter(acts) {
             let is_lost = match fault.kind {
                 Kind::Partition { group } => (group >> from & 1) != (group >> to & 1),
-                Kind::Loss { percent } => self.chance.bool_with_percent(percent),
+                Kind::Loss { percent } => self.rng.chance(percent),
                 _ => false,
             };
             if is_lost {

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-use std::ops::Range;
+use std::ops::AddAssign as _;
 
 use pyralog_consensus::Engine;
 use pyralog_driver::AnyEngine;
@@ -10,9 +10,10 @@ use pyralog_genesis::{Consensus, ConsensusKind, RaftTiming};
 use pyralog_kit::{scale, scaled};
 use pyralog_pbft::Pbft;
 use pyralog_primitives::{Address, DurationMs};
+use pyralog_seeds::{Seed, check_seeds, replayed_seed};
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
-use pyralog_world::{Faults, Options, Outcome, Seed, run};
+use pyralog_world::{Faults, Options, Outcome, run};
 
 fn pbft(own: Option<Address>) -> Pbft {
     let settings = pyralog_pbft::Settings {
@@ -38,9 +39,9 @@ fn solo(own: Option<Address>) -> Solo {
     Solo::new(DurationMs::new(300), own)
 }
 
-fn options(seed: u64) -> Options {
+fn options(seed: Seed) -> Options {
     Options {
-        seed: Seed::new(seed),
+        seed,
         validators: 4,
         transfers: 40,
         has_sql: false,
@@ -49,56 +50,28 @@ fn options(seed: u64) -> Options {
     }
 }
 
-/// Returns the seeds: a single one to replay a failure, or as many as configured.
-fn seeds() -> Range<u64> {
-    let number = |name| std::env::var(name).ok()?.parse().ok();
-    match number("PYRALOG_SEED") {
-        Some(one) => one..one + 1,
-        None => 0..scaled(4, 48),
-    }
+fn seed_count() -> u64 {
+    replayed_seed().map_or(scaled(4, 48), |_| 1)
 }
 
-/// Runs the even and the odd seeds in parallel, because the long tier takes minutes.
 fn sweep<E: Engine>(
     vary: impl Fn(&mut Options) + Sync,
     kind: ConsensusKind,
     engine: impl Fn(Option<Address>) -> E + Sync,
 ) -> Outcome {
-    let half = |first| run_seeds(seeds().skip(first).step_by(2), &vary, kind, &engine);
-    std::thread::scope(|scope| {
-        let other = scope.spawn(|| half(1));
-        let mut total = half(0);
-        total += other.join().unwrap();
-        total
-    })
-}
-
-fn run_seeds<E: Engine>(
-    seeds: impl Iterator<Item = u64>,
-    vary: impl Fn(&mut Options),
-    kind: ConsensusKind,
-    engine: impl Fn(Option<Address>) -> E,
-) -> Outcome {
-    let mut total = Outcome::default();
-    for seed in seeds {
+    let run_seed = |seed| {
         let mut options = options(seed);
         vary(&mut options);
-        let outcome = run(&options, kind, &engine);
-        let outcome = outcome.unwrap_or_else(|broken| {
-            panic!(
-                "{kind}, seed {seed}: {broken}\nagain: PYRALOG_SEED={seed} make t P=world F={kind}"
-            )
-        });
-        total += outcome;
-    }
-    total
+        run(&options, kind, &engine).unwrap_or_else(|broken| panic!("{kind}: {broken}"))
+    };
+    check_seeds(seed_count(), run_seed, Outcome::add_assign)
 }
 
 /// Asserts that an event occurred more than `bound` times in the long tier, and at all in the short one.
 #[track_caller]
 fn assert_covered<T: Copy + PartialOrd + Default>(count: T, bound: T) {
     let bound = if scale() == 0 { T::default() } else { bound };
-    assert!(seeds().count() == 1 || count > bound);
+    assert!(seed_count() == 1 || count > bound);
 }
 
 fn check_coverage(total: Outcome, silenced_min: usize) {
@@ -108,7 +81,7 @@ fn check_coverage(total: Outcome, silenced_min: usize) {
     assert_covered(total.fetched, 50);
     assert_covered(total.served, 50);
     assert_covered(total.lost, 1000);
-    assert!(seeds().count() <= 10 || total.silenced >= silenced_min);
+    assert!(seed_count() <= 10 || total.silenced >= silenced_min);
 }
 
 #[test]
@@ -209,7 +182,7 @@ fn sweep_forks(kind: ConsensusKind) {
     );
     println!("{total:?}");
     // Under `pow`, few nodes fall behind by all confirmations and need block sync.
-    assert!(seeds().count() <= 10 || total.served > 0);
+    assert!(seed_count() <= 10 || total.served > 0);
     assert_covered(total.restarts, 50);
     assert_covered(total.lost, 1000);
 }
@@ -262,9 +235,24 @@ fn logs_replace_signatures_missing_in_the_guards() {
 
 #[test]
 fn equal_seeds_give_equal_runs() {
-    let one = run(&options(7), ConsensusKind::Tendermint, tendermint).unwrap();
-    let again = run(&options(7), ConsensusKind::Tendermint, tendermint).unwrap();
-    let other = run(&options(8), ConsensusKind::Tendermint, tendermint).unwrap();
+    let one = run(
+        &options(Seed::new(7)),
+        ConsensusKind::Tendermint,
+        tendermint,
+    )
+    .unwrap();
+    let again = run(
+        &options(Seed::new(7)),
+        ConsensusKind::Tendermint,
+        tendermint,
+    )
+    .unwrap();
+    let other = run(
+        &options(Seed::new(8)),
+        ConsensusKind::Tendermint,
+        tendermint,
+    )
+    .unwrap();
     assert_eq!(one, again);
     assert_ne!(one, other);
 }

@@ -20,8 +20,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use pyralog_kit::scaled;
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
+use pyralog_seeds::{Rng, Seed, check_seeds, replayed_seed};
 
 use self::database::{COUNTER, Connection, Database, OLD_COLUMN, REGISTERS};
 use self::oracle::Oracle;
@@ -44,7 +43,7 @@ type Task = Pin<Box<dyn Future<Output = Result<(), GossipError>>>>;
 
 /// State of a run.
 struct World {
-    rng: ChaCha8Rng,
+    rng: Rng,
     /// True time in milliseconds.
     time: u64,
     databases: Vec<Database>,
@@ -61,28 +60,20 @@ struct World {
 }
 
 impl World {
-    fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.rng.next_u64() % bound as u64).unwrap()
-    }
-
-    fn one_in(&mut self, count: usize) -> bool {
-        self.below(count) == 0
-    }
-
     fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
     }
 
-    fn new(seed: u64) -> Self {
+    fn new(seed: Seed) -> Self {
         let mut world = Self {
-            rng: ChaCha8Rng::seed_from_u64(seed),
+            rng: Rng::new(seed),
             time: START,
             databases: Vec::new(),
             isolated: BTreeSet::new(),
             network: Vec::new(),
             has_faults: true,
-            has_restores: seed % 4 == 3,
+            has_restores: seed.get() % 4 == 3,
             oracle: Oracle::default(),
             last_number: 0,
             commits: 0,
@@ -96,8 +87,8 @@ impl World {
             })
             .collect();
         world.oracle.on_dump(&dump);
-        for site in 0..3 + world.below(3) {
-            let has_dump = site == 0 || world.one_in(2);
+        for site in 0..3 + world.rng.index(3) {
+            let has_dump = site == 0 || world.rng.one_in(2);
             let id = world.rng.next_u64().cast_signed();
             let rows = if has_dump { dump.as_slice() } else { &[] };
             world.databases.push(Database::new(id, world.time, rows));
@@ -116,12 +107,12 @@ impl World {
 
     /// Commits a write of a client, unless an agent has locked the row.
     fn write(&mut self, site: usize) {
-        let key = match self.below(8) {
+        let key = match self.rng.index(8) {
             0 => key("once", self.next_number()),
-            1..4 => key("shared", self.below(3) as u64),
+            1..4 => key("shared", self.rng.below(3)),
             _ => {
                 let count = self.databases[site].table.len();
-                let index = self.below(count.max(1));
+                let index = self.rng.index(count.max(1));
                 let found = self.databases[site].table.keys().nth(index);
                 found.cloned().unwrap_or_else(|| key("shared", 0))
             }
@@ -134,15 +125,15 @@ impl World {
         let before = database.table.get(&key).cloned();
         // An update before the import counts as a write of the whole row.
         let may_update = self.has_restores || key.values[0] != "dump" || database.has_state(&key);
-        let increment = i64::try_from(self.below(19)).unwrap() - 9;
+        let increment = i64::try_from(self.rng.index(19)).unwrap() - 9;
         let (operation, mut row) = match before.clone() {
             None => (Operation::Insert, self.new_row(increment)),
-            Some(_) if self.one_in(5) => (Operation::Delete, Values::new()),
+            Some(_) if self.rng.one_in(5) => (Operation::Delete, Values::new()),
             Some(_) if !may_update => return,
             Some(row) => (Operation::Update, row),
         };
         let value = Some(self.next_number().to_string());
-        match (operation, self.below(5)) {
+        match (operation, self.rng.index(5)) {
             (Operation::Insert, _) | (Operation::Update, 0) => {
                 row.insert(last_column.to_owned(), value.filter(|_| increment > -5));
             }
@@ -168,13 +159,13 @@ impl World {
     }
 
     fn inject_fault(&mut self, site: usize, backups: &mut [Database]) {
-        match self.below(8) {
+        match self.rng.index(8) {
             0 => drop(self.isolated.insert(site)),
             1 | 2 => drop(self.isolated.remove(&site)),
             3 => self.databases[site].restart(),
             4 if self.oracle.has_skew => {
-                let skew_max = if self.one_in(10) { 600_000 } else { 20_000 };
-                let skew = self.below(skew_max) as u64;
+                let skew_max = if self.rng.one_in(10) { 600_000 } else { 20_000 };
+                let skew = self.rng.below(skew_max);
                 self.databases[site].set_skew(skew);
                 self.oracle.skew_max = self.oracle.skew_max.max(skew);
             }
@@ -196,17 +187,17 @@ fn key(kind: &str, number: u64) -> Key {
 fn new_task(shared: &Shared, site: usize) -> Task {
     let mut world = shared.borrow_mut();
     let count = world.databases.len();
-    let peer = (site + 1 + world.below(count - 1)) % count;
-    let limit = [1, 2, 5, 100, 100, 100][world.below(6)];
+    let peer = (site + 1 + world.rng.index(count - 1)) % count;
+    let limit = [1, 2, 5, 100, 100, 100][world.rng.index(6)];
     let in_flight = world.network.len();
-    let delivery = (in_flight > 0 && world.one_in(2)).then(|| {
-        let index = world.below(in_flight);
-        if world.one_in(4) {
+    let delivery = (in_flight > 0 && world.rng.one_in(2)).then(|| {
+        let index = world.rng.index(in_flight);
+        if world.rng.one_in(4) {
             return world.network[index].clone();
         }
         world.network.swap_remove(index)
     });
-    let kind = world.below(12);
+    let kind = world.rng.index(12);
     let has_repairs = world.has_restores || world.oracle.has_skew;
     drop(world);
     let shared = Rc::clone(shared);
@@ -242,16 +233,27 @@ fn poll<T>(future: Pin<&mut (impl Future<Output = T> + ?Sized)>) -> Poll<T> {
     future.poll(&mut Context::from_waker(Waker::noop()))
 }
 
+/// Polls a future to its end, with no other events in between.
+fn finish<T>(future: impl Future<Output = T>) -> T {
+    let mut future = pin!(future);
+    for _ in 0..1_000_000 {
+        if let Poll::Ready(output) = poll(future.as_mut()) {
+            return output;
+        }
+    }
+    panic!("a task does not end");
+}
+
 fn run_with_faults(shared: &Shared) {
     let mut tasks: Vec<Task> = Vec::new();
     let mut backups = shared.borrow().databases.clone();
-    let migration_step = shared.borrow_mut().below(3 * STEPS);
+    let migration_step = shared.borrow_mut().rng.index(3 * STEPS);
     for step in 0..STEPS {
         let mut world = shared.borrow_mut();
-        world.time += world.below(20) as u64;
-        let site = world.below(backups.len());
-        let index = world.below(tasks.len().max(1));
-        let event = world.below(200);
+        world.time += world.rng.below(20);
+        let site = world.rng.index(backups.len());
+        let index = world.rng.index(tasks.len().max(1));
+        let event = world.rng.index(200);
         match event {
             0..16 => world.write(site),
             16 | 17 => world.inject_fault(site, &mut backups),
@@ -276,12 +278,17 @@ fn run_with_faults(shared: &Shared) {
     }
 }
 
+async fn capture_all(shared: &Shared, site: usize, limit: usize) -> Result<(), GossipError> {
+    let mut local = Connection::open(shared, site, site);
+    while capture(&mut local, limit).await? == Progress::Partial {}
+    Ok(())
+}
+
 /// Lets each site capture its changes, and merge those of its neighbours in a line.
 async fn healed_round(shared: &Shared, limit: usize) -> Result<(), GossipError> {
     let count = shared.borrow().databases.len();
     for site in 0..count {
-        let mut local = Connection::open(shared, site, site);
-        while capture(&mut local, limit).await? == Progress::Partial {}
+        capture_all(shared, site, limit).await?;
     }
     let links = (1..count).flat_map(|site| [(site, site - 1), (site - 1, site)]);
     for (site, peer) in links {
@@ -313,14 +320,11 @@ fn heal(shared: &Shared) {
         if world.databases.iter().any(|own| own.is_migrated) {
             world.databases.iter_mut().for_each(Database::migrate);
         }
-        [1, 3, 100][world.below(3)]
+        [1, 3, 100][world.rng.index(3)]
     };
     for _ in 0..HEALED_ROUNDS_MAX {
         let commits = shared.borrow().commits;
-        let mut round = pin!(healed_round(shared, limit));
-        let mut polls = (0..1_000_000).map(|_| poll(round.as_mut()));
-        let result = polls.find(Poll::is_ready).expect("a round does not end");
-        assert!(matches!(result, Poll::Ready(Ok(()))), "{result:?}");
+        finish(healed_round(shared, limit)).unwrap();
         if shared.borrow().commits == commits {
             return;
         }
@@ -329,9 +333,9 @@ fn heal(shared: &Shared) {
 }
 
 /// Runs a seed, and returns the number of merged rows during the faults.
-fn run(seed: u64) -> u64 {
+fn run(seed: Seed) -> u64 {
     let mut world = World::new(seed);
-    world.oracle.has_skew = seed % 2 == 1 || world.one_in(2);
+    world.oracle.has_skew = seed.get() % 2 == 1 || world.rng.one_in(2);
     world.oracle.is_strict = !world.has_restores;
     let shared = Rc::new(RefCell::new(world));
     run_with_faults(&shared);
@@ -346,26 +350,54 @@ fn run(seed: u64) -> u64 {
     merged
 }
 
+/// The peer adopts new definitions at each possible point of a repair.
 #[test]
 fn repair_fetches_no_rows_from_before_a_migration() {
-    run(4_956);
+    let (local, peer) = (1, 0);
+    let mut fetched_count = 0;
+    for poll_count in 0.. {
+        let mut world = World::new(Seed::new(0));
+        world.has_faults = false;
+        world.databases[local] = Database::new(1, world.time, &[]);
+        let shared = Rc::new(RefCell::new(world));
+        finish(capture_all(&shared, peer, 100)).unwrap();
+        for site in [local, peer] {
+            shared.borrow_mut().databases[site].migrate();
+        }
+        finish(capture_all(&shared, local, 100)).unwrap();
+
+        let mut fetch = pin!(async {
+            let mut peer = Connection::open(&shared, local, peer);
+            let mut local = Connection::open(&shared, local, local);
+            let mut repair = Repair::new();
+            loop {
+                if let Some(delta) = repair.step(&mut local, &mut peer, 100).await? {
+                    return Ok::<_, GossipError>(delta);
+                }
+            }
+        });
+        if (0..poll_count).any(|_| poll(fetch.as_mut()).is_ready()) {
+            break;
+        }
+        finish(capture_all(&shared, peer, 100)).unwrap();
+        for row in finish(fetch).unwrap().rows.values() {
+            assert!(
+                !row.values().unwrap().contains_key(OLD_COLUMN),
+                "after {poll_count} polls"
+            );
+            fetched_count += 1;
+        }
+    }
+    assert!(fetched_count > 0);
 }
 
 #[test]
 fn sites_converge_and_lose_nothing_under_faults() {
-    let variable = |name| Some(std::env::var(name).ok()?.parse::<u64>().unwrap());
-    let seeds = match variable("PYRALOG_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..scaled(30, 300),
-    };
-    let (count, mut merged) = (seeds.end - seeds.start, 0);
-    for seed in seeds {
-        let outcome = std::panic::catch_unwind(|| run(seed));
-        merged += outcome.unwrap_or_else(|_| panic!("repeat it with PYRALOG_SEED={seed}"));
-    }
-    println!("{count} seeds; merges wrote {merged} rows during the faults");
+    let count = scaled(30, 300);
+    let merged = check_seeds(count, run, |total: &mut u64, merged| *total += merged);
+    println!("merges wrote {merged} rows during the faults");
     assert!(
-        count == 1 || merged > 20 * count,
+        replayed_seed().is_some() || merged > 20 * count,
         "the faults allow too little"
     );
 }

@@ -1,10 +1,9 @@
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::{AsyncRuntime as _, Instant as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
 use pyralog_kit::scaled;
+use pyralog_seeds::{Seed, check_seeds, each_seed, replayed_seed};
 
 use super::Mistake;
 use super::checks::Report;
@@ -16,9 +15,9 @@ const CLIENT_COUNT: usize = 4;
 /// Simulated time with faults.
 const FAULTS_TIME: Duration = Duration::from_secs(7);
 
-fn simulate(seed: u64, mistake: Option<Mistake>) -> Report {
-    SimRuntime::with_seed(seed).block_on(async {
-        let cluster = Cluster::start(seed, mistake).await;
+fn simulate(seed: Seed, mistake: Option<Mistake>) -> Report {
+    SimRuntime::with_seed(seed.get()).block_on(async {
+        let cluster = Cluster::start(seed.get(), mistake).await;
         let end = SimInstant::now() + FAULTS_TIME;
         let clients = (0..CLIENT_COUNT)
             .map(|client| SimRuntime::spawn(run_client(cluster.clone(), client, end)));
@@ -32,38 +31,18 @@ fn simulate(seed: u64, mistake: Option<Mistake>) -> Report {
     })
 }
 
-/// Runs seeds on all cores until one violates an invariant. Returns this seed, and the sum of all
-/// reports.
-fn run_seeds(count: u64, mistake: Option<Mistake>) -> (Option<u64>, Report) {
-    let (next, result) = (AtomicU64::new(0), Mutex::new((None, Report::default())));
-    let thread_count = std::thread::available_parallelism().unwrap().get();
-    std::thread::scope(|scope| {
-        for _ in 0..thread_count {
-            scope.spawn(|| {
-                loop {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= count {
-                        return;
-                    }
-                    let report = simulate(seed, mistake);
-                    let mut result = result.lock().unwrap();
-                    if !report.violations.is_empty() {
-                        next.store(count, Ordering::Relaxed);
-                        result.0 = Some(seed);
-                    }
-                    result.1.add(report);
-                }
-            });
-        }
-    });
-    result.into_inner().unwrap()
-}
-
 #[test]
 fn groups_keep_their_invariants_under_faults() {
     let count = scaled(20, 300);
-    let (failed, sum) = run_seeds(count, None);
-    assert_eq!(failed, None, "{:#?}", sum.violations);
+    let run = |seed| {
+        let report = simulate(seed, None);
+        assert!(report.violations.is_empty(), "{:#?}", report.violations);
+        report
+    };
+    let sum = check_seeds(count, run, Report::add);
+    if replayed_seed().is_some() {
+        return;
+    }
     println!("{count} seeds: {sum:?}");
     // Otherwise the runs show little.
     let count = usize::try_from(count).unwrap();
@@ -72,22 +51,10 @@ fn groups_keep_their_invariants_under_faults() {
     assert!(sum.snapshot_count > count && sum.membership_count > count);
 }
 
-/// Runs the seed `PYRALOG_SEED`, to examine a failure.
-#[test]
-#[ignore = "needs a seed"]
-fn one_seed() {
-    let seed = std::env::var("PYRALOG_SEED").unwrap().parse().unwrap();
-    let report = simulate(seed, None);
-    assert!(
-        report.violations.is_empty(),
-        "{:#}",
-        report.violations.join("\n")
-    );
-}
-
 #[test]
 fn run_depends_only_on_its_seed() {
-    assert_eq!(simulate(7, None), simulate(7, None));
+    let seed = Seed::new(7);
+    assert_eq!(simulate(seed, None), simulate(seed, None));
 }
 
 #[test]
@@ -97,8 +64,12 @@ fn simulation_finds_planted_mistakes() {
         Mistake::UncheckedRead,
         Mistake::ForgottenSync,
     ] {
-        let (failed, sum) = run_seeds(100, Some(mistake));
-        println!("{mistake:?}: seed {failed:?}: {:?}", sum.violations);
-        assert!(failed.is_some(), "{mistake:?}");
+        let run = |seed| match simulate(seed, Some(mistake)).violations.pop() {
+            Some(violation) => Err(format!("seed {seed}: {violation}")),
+            None => Ok(()),
+        };
+        let found = each_seed(Seed::new(0), 100, run, |(), ()| {});
+        println!("{mistake:?}: {found:?}");
+        assert_ne!(found, Ok(()), "{mistake:?}");
     }
 }

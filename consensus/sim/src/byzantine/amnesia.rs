@@ -1,7 +1,8 @@
 //! Restarts without any state.
 
+use pyralog_seeds::Rng;
+
 use super::{Context, Envelope, Misconduct, Strategy};
-use crate::rng::Rng;
 use crate::time::Span;
 
 /// Restarts with an empty log and an empty guard, so that nothing prevents it from signing
@@ -11,7 +12,7 @@ pub(super) struct Amnesia;
 
 impl Strategy for Amnesia {
     fn next_wake_up(&mut self, rng: &mut Rng) -> Option<Span> {
-        Some(Span::from_millis(rng.between(20, 1_500)))
+        Some(Span::from_millis(rng.within(20..=1_500)))
     }
 
     fn on_wake_up(&mut self, context: &mut Context<'_>) -> Vec<Envelope> {

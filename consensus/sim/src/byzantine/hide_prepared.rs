@@ -116,7 +116,7 @@ impl HidePrepared {
             height: position.0,
             parent: context.tip,
             proposer: context.address(),
-            salt: context.rng.next(),
+            salt: context.rng.next_u64(),
             has_transactions: false,
             is_executable: true,
         });

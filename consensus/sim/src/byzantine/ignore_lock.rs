@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use pyralog_consensus::{Message, Statement, ViewChange};
 use pyralog_primitives::vote::{VoteKind, VotedValue};
 use pyralog_primitives::{Height, Round};
+use pyralog_seeds::Rng;
 
 use super::{Context, Envelope, Misconduct, Strategy};
 use crate::group::Group;
-use crate::rng::Rng;
 use crate::time::Span;
 
 /// Maximum number of remembered rounds.
@@ -87,7 +87,7 @@ impl Strategy for IgnoreLock {
     }
 
     fn next_wake_up(&mut self, rng: &mut Rng) -> Option<Span> {
-        Some(Span::from_millis(rng.between(2, 15)))
+        Some(Span::from_millis(rng.within(2..=15)))
     }
 
     fn on_wake_up(&mut self, context: &mut Context<'_>) -> Vec<Envelope> {

@@ -1,7 +1,8 @@
 //! Sends nothing.
 
+use pyralog_seeds::Rng;
+
 use super::{Context, Envelope, Misconduct, Strategy};
-use crate::rng::Rng;
 
 /// Stops sending after a number of messages, and ignores requests.
 #[derive(Debug)]

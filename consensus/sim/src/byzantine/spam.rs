@@ -6,11 +6,11 @@ use std::sync::Arc;
 use pyralog_consensus::{Message, Proposal, Statement, ViewChange};
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Height, Round};
+use pyralog_seeds::Rng;
 
 use super::{Context, Envelope, Misconduct, Strategy};
 use crate::block::{Block, BlockContent};
 use crate::group::Group;
-use crate::rng::Rng;
 use crate::time::Span;
 
 /// Maximum number of old messages to send again.
@@ -41,11 +41,11 @@ impl Strategy for Spam {
     }
 
     fn next_wake_up(&mut self, rng: &mut Rng) -> Option<Span> {
-        Some(Span::from_millis(rng.between(5, 120)))
+        Some(Span::from_millis(rng.within(5..=120)))
     }
 
     fn on_wake_up(&mut self, context: &mut Context<'_>) -> Vec<Envelope> {
-        let burst = 0..context.rng.between(1, BURST_COUNT);
+        let burst = 0..context.rng.within(1..=BURST_COUNT);
         let envelopes =
             burst
                 .filter_map(|_| self.random_message(context))
@@ -105,7 +105,7 @@ fn out_of_turn(context: &mut Context<'_>) -> (Message, Option<Arc<Block>>) {
         height: context.height,
         parent: context.tip,
         proposer: context.address(),
-        salt: context.rng.next(),
+        salt: context.rng.next_u64(),
         has_transactions: false,
         is_executable: false,
     }));

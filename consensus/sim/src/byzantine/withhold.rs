@@ -1,10 +1,10 @@
 //! Withholds messages from some validators.
 
 use pyralog_consensus::Message;
+use pyralog_seeds::Rng;
 
 use super::{Context, Envelope, Misconduct, Strategy};
 use crate::group::Group;
-use crate::rng::Rng;
 
 /// Sends its proposals only to some validators, and only some of its votes.
 #[derive(Debug)]
@@ -25,7 +25,8 @@ impl Strategy for Withhold {
         context.record_fault(Misconduct::Withholding);
         match &envelope.message {
             Message::Proposal(_) => {
-                let some = u128::from(context.rng.next()) | u128::from(context.rng.next()) << 64;
+                let some =
+                    u128::from(context.rng.next_u64()) | u128::from(context.rng.next_u64()) << 64;
                 envelope.to = envelope.to.intersection(Group::from_bits(some));
                 // Sometimes omit the block body, so that receivers must request it.
                 if context.rng.chance(50) {

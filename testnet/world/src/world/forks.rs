@@ -66,7 +66,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
 
     pub(super) fn mine(&mut self, who: usize) -> Result<(), InvariantViolation> {
         self.schedule_at(who, self.now + MINING_SPAN, NodeEvent::Mine);
-        let first = self.chance.next() >> 1;
+        let first = self.rng.next_u64() >> 1;
         let Some(mining) = self.nodes[who]
             .running
             .as_mut()

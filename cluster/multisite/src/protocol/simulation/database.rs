@@ -294,7 +294,7 @@ impl Connection {
 }
 
 fn is_lost(world: &mut World) -> bool {
-    world.has_faults && world.one_in(100)
+    world.has_faults && world.rng.one_in(100)
 }
 
 impl Drop for Connection {

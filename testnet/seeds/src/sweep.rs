@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use pyralog_sim::Seed;
+use crate::Seed;
 
 /// Interval at which the progress is displayed.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
@@ -25,11 +25,11 @@ struct Work<T, E> {
 
 /// Runs `seeds` consecutive seeds from the first one on, and adds up their outcomes. The
 /// first failure ends it.
-pub(super) fn each_seed<T, O, E>(
+pub fn each_seed<T, O, E>(
     first: Seed,
     seeds: u64,
     run: impl Fn(Seed) -> Result<O, E> + Sync,
-    add: impl Fn(&mut T, &O) + Sync,
+    add: impl Fn(&mut T, O) + Sync,
 ) -> Result<T, E>
 where
     T: Default + Send,
@@ -61,7 +61,7 @@ impl<T, E> Work<T, E> {
         first: Seed,
         seeds: u64,
         run: &impl Fn(Seed) -> Result<O, E>,
-        add: &impl Fn(&mut T, &O),
+        add: &impl Fn(&mut T, O),
     ) {
         while !self.is_over.load(Ordering::Relaxed) {
             let index = self.next.fetch_add(1, Ordering::Relaxed);
@@ -69,7 +69,7 @@ impl<T, E> Work<T, E> {
                 return;
             }
             match run(Seed::new(first.get().wrapping_add(index))) {
-                Ok(outcome) => add(&mut self.totals.lock().expect(NO_PANIC), &outcome),
+                Ok(outcome) => add(&mut self.totals.lock().expect(NO_PANIC), outcome),
                 Err(failure) => {
                     self.is_over.store(true, Ordering::Relaxed);
                     let mut found = self.failure.lock().expect(NO_PANIC);
@@ -101,21 +101,6 @@ impl<T, E> Work<T, E> {
     }
 }
 
-/// Returns the first line of a report.
-pub(super) fn heading(
-    what: &str,
-    validators: usize,
-    first: Seed,
-    seeds: u64,
-    time: Duration,
-) -> String {
-    let plural = if seeds == 1 { "" } else { "s" };
-    let time = minutes(time);
-    format!(
-        "{what}, {validators} validators: no violation in {seeds} seed{plural} from {first}, {time}"
-    )
-}
-
 fn progress(done: u64, seeds: u64, passed: Duration) -> String {
     let filled = done * BAR_CELLS / seeds;
     let cells = (0..BAR_CELLS).map(|cell| if cell < filled { '#' } else { '.' });
@@ -123,14 +108,15 @@ fn progress(done: u64, seeds: u64, passed: Duration) -> String {
     let left = match u32::try_from(done) {
         Ok(count) if count > 0 => {
             let rest = u32::try_from(seeds - done).unwrap_or(u32::MAX);
-            format!(", {} left", minutes(passed / count * rest))
+            format!(", {} left", format_minutes(passed / count * rest))
         }
         _ => String::new(),
     };
     format!("[{bar}] {done} of {seeds} seeds{left}")
 }
 
-fn minutes(time: Duration) -> String {
+/// Formats the duration of a sweep: `3 min 05 s`.
+pub fn format_minutes(time: Duration) -> String {
     let seconds = time.as_secs();
     format!("{} min {:02} s", seconds / 60, seconds % 60)
 }
@@ -158,7 +144,7 @@ mod tests {
                 Err(seed.get())
             }
         };
-        let add = |total: &mut u64, one: &u64| *total += one;
+        let add = |total: &mut u64, one: u64| *total += one;
         assert_eq!(each_seed(Seed::new(2), 10, run, add), Ok(10));
         let failed = each_seed(Seed::new(2), 1_000_000, run, add);
         assert!(failed.unwrap_err() < 100);

@@ -48,6 +48,18 @@ impl Rng {
         &list[self.index(list.len())]
     }
 
+    /// Returns one of the items, each with a probability in proportion to its weight.
+    pub fn weighted<T: Copy>(&mut self, items: &[(T, usize)]) -> T {
+        let mut rest = self.index(items.iter().map(|(_, weight)| weight).sum());
+        for &(item, weight) in items {
+            if rest < weight {
+                return item;
+            }
+            rest -= weight;
+        }
+        panic!("no item has a weight");
+    }
+
     /// Returns `true` with a probability in percent.
     pub fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent

@@ -59,6 +59,61 @@ struct World {
     commits: u64,
 }
 
+/// Event in the phase with faults.
+#[derive(Clone, Copy)]
+enum Event {
+    Write,
+    Fault,
+    Migration,
+    AgentCrash,
+    StartTask,
+    PollTask,
+}
+
+/// Events with their weights.
+const EVENTS: &[(Event, usize)] = &[
+    (Event::Write, 16),
+    (Event::Fault, 2),
+    (Event::Migration, 2),
+    (Event::AgentCrash, 1),
+    (Event::StartTask, 29),
+    (Event::PollTask, 150),
+];
+
+/// Fault of a site.
+#[derive(Clone, Copy)]
+enum Fault {
+    Isolate,
+    Reconnect,
+    Restart,
+    ClockSkew,
+    Backup,
+    Restore,
+    Nothing,
+}
+
+/// Faults with their weights.
+const FAULTS: &[(Fault, usize)] = &[
+    (Fault::Isolate, 1),
+    (Fault::Reconnect, 2),
+    (Fault::Restart, 1),
+    (Fault::ClockSkew, 1),
+    (Fault::Backup, 1),
+    (Fault::Restore, 1),
+    (Fault::Nothing, 1),
+];
+
+/// Step of an agent.
+#[derive(Clone, Copy)]
+enum Step {
+    Capture,
+    Repair,
+    Pull,
+}
+
+/// Steps with their weights.
+const AGENT_STEPS: &[(Step, usize)] = &[(Step::Capture, 4), (Step::Repair, 1), (Step::Pull, 7)];
+
 impl World {
     fn next_number(&mut self) -> u64 {
         self.last_number += 1;
@@ -159,18 +214,18 @@ impl World {
     }
 
     fn inject_fault(&mut self, site: usize, backups: &mut [Database]) {
-        match self.rng.index(8) {
-            0 => drop(self.isolated.insert(site)),
-            1 | 2 => drop(self.isolated.remove(&site)),
-            3 => self.databases[site].restart(),
-            4 if self.oracle.has_skew => {
+        match self.rng.weighted(FAULTS) {
+            Fault::Isolate => drop(self.isolated.insert(site)),
+            Fault::Reconnect => drop(self.isolated.remove(&site)),
+            Fault::Restart => self.databases[site].restart(),
+            Fault::ClockSkew if self.oracle.has_skew => {
                 let skew_max = if self.rng.one_in(10) { 600_000 } else { 20_000 };
                 let skew = self.rng.below(skew_max);
                 self.databases[site].set_skew(skew);
                 self.oracle.skew_max = self.oracle.skew_max.max(skew);
             }
-            5 if self.has_restores => backups[site] = self.databases[site].clone(),
-            6 if self.has_restores => self.databases[site].restore(&backups[site]),
+            Fault::Backup if self.has_restores => backups[site] = self.databases[site].clone(),
+            Fault::Restore if self.has_restores => self.databases[site].restore(&backups[site]),
             _ => {}
         }
     }
@@ -197,7 +252,7 @@ fn new_task(shared: &Shared, site: usize) -> Task {
         }
         world.network.swap_remove(index)
     });
-    let kind = world.rng.index(12);
+    let kind = world.rng.weighted(AGENT_STEPS);
     let has_repairs = world.has_restores || world.oracle.has_skew;
     drop(world);
     let shared = Rc::clone(shared);
@@ -213,8 +268,8 @@ fn new_task(shared: &Shared, site: usize) -> Task {
             shared.borrow_mut().network.extend(delta);
         };
         match kind {
-            0..4 => drop(capture(&mut local, limit).await?),
-            4 if has_repairs => {
+            Step::Capture => drop(capture(&mut local, limit).await?),
+            Step::Repair if has_repairs => {
                 let mut repair = Repair::new();
                 while !repair.is_finished() {
                     if let Some(delta) = repair.step(&mut local, &mut peer, limit).await? {
@@ -253,18 +308,18 @@ fn run_with_faults(shared: &Shared) {
         world.time += world.rng.below(20);
         let site = world.rng.index(backups.len());
         let index = world.rng.index(tasks.len().max(1));
-        let event = world.rng.index(200);
+        let event = world.rng.weighted(EVENTS);
         match event {
-            0..16 => world.write(site),
-            16 | 17 => world.inject_fault(site, &mut backups),
-            18 | 19 if step >= migration_step => world.databases[site].migrate(),
+            Event::Write => world.write(site),
+            Event::Fault => world.inject_fault(site, &mut backups),
+            Event::Migration if step >= migration_step => world.databases[site].migrate(),
             _ => {}
         }
         drop(world);
         match event {
-            20 if !tasks.is_empty() => drop(tasks.swap_remove(index)),
-            21..50 if tasks.len() < TASKS_MAX => tasks.push(new_task(shared, site)),
-            50.. if !tasks.is_empty() => {
+            Event::AgentCrash if !tasks.is_empty() => drop(tasks.swap_remove(index)),
+            Event::StartTask if tasks.len() < TASKS_MAX => tasks.push(new_task(shared, site)),
+            Event::PollTask if !tasks.is_empty() => {
                 if let Poll::Ready(result) = poll(tasks[index].as_mut()) {
                     assert!(
                         !matches!(result, Err(GossipError::Corrupt(_))),

@@ -1,5 +1,8 @@
 //! Parses and formats the genesis time.
 
+use std::time::Duration;
+
+use jiff::civil::DateTime;
 use pyralog_primitives::TimestampMs;
 use toml::value::{Date, Datetime, Offset, Time};
 
@@ -11,11 +14,10 @@ pub(crate) const TIME_MIN: TimestampMs = TimestampMs::new(1_577_836_800_000);
 /// First invalid genesis time, 2100-01-01T00:00:00Z. Such a late time is a typing error.
 pub(crate) const TIME_END: TimestampMs = TimestampMs::new(4_102_444_800_000);
 
-const EPOCH_YEAR: u16 = 1970;
-const DAY_SECONDS: u64 = 86_400;
-
-/// Days before each month in a common year.
-const DAYS_BEFORE_MONTH: [u64; 12] = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334];
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+/// The calendar repeats after this many years.
+const CYCLE_YEARS: u64 = 400;
+const CYCLE_MILLIS: u64 = 146_097 * 86_400_000;
 
 pub(crate) fn check_time(time: TimestampMs) -> Result<(), Problem> {
     if (TIME_MIN..TIME_END).contains(&time) {
@@ -48,10 +50,26 @@ fn read_time(text: &str) -> Result<TimestampMs, Problem> {
     if is_finer_than_milliseconds(text) {
         return Err(Problem::TimeTooFine);
     }
-    let days = days_since_epoch(date).ok_or(Problem::TimeOutOfRange)?;
-    let milliseconds = (days * DAY_SECONDS + seconds_of_day(time)) * 1000;
-    let fraction = u64::from(time.nanosecond.unwrap_or(0)) / 1_000_000;
-    Ok(TimestampMs::new(milliseconds + fraction))
+    let since_epoch = civil_time(date, time)
+        .ok_or(Problem::TimeForm)?
+        .duration_since(EPOCH);
+    let milliseconds = u64::try_from(since_epoch.as_millis());
+    milliseconds
+        .map(TimestampMs::new)
+        .map_err(|_| Problem::TimeOutOfRange)
+}
+
+fn civil_time(date: Date, time: Time) -> Option<DateTime> {
+    DateTime::new(
+        date.year.try_into().ok()?,
+        date.month.try_into().ok()?,
+        date.day.try_into().ok()?,
+        time.hour.try_into().ok()?,
+        time.minute.try_into().ok()?,
+        time.second.unwrap_or(0).try_into().ok()?,
+        time.nanosecond.unwrap_or(0).try_into().ok()?,
+    )
+    .ok()
 }
 
 /// Reports whether the time is more precise than a millisecond. It examines the text,
@@ -62,58 +80,17 @@ fn is_finer_than_milliseconds(text: &str) -> bool {
     digits.skip(3).any(|digit| digit != '0')
 }
 
-fn seconds_of_day(time: Time) -> u64 {
-    let minutes = u64::from(time.hour) * 60 + u64::from(time.minute);
-    minutes * 60 + u64::from(time.second.unwrap_or(0))
-}
-
-/// Returns the days from the epoch to a date, or `None` if the date is earlier.
-fn days_since_epoch(date: Date) -> Option<u64> {
-    let years = u64::from(date.year.checked_sub(EPOCH_YEAR)?);
-    let leap_days = leap_years_before(date.year) - leap_years_before(EPOCH_YEAR);
-    let leap_day_of_year = u64::from(date.month > 2 && is_leap(date.year));
-    let month = DAYS_BEFORE_MONTH[usize::from(date.month) - 1];
-    Some(years * 365 + leap_days + month + leap_day_of_year + u64::from(date.day) - 1)
-}
-
-fn is_leap(year: u16) -> bool {
-    year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
-}
-
-/// Counts the leap years from year 1 to the one before `year`.
-fn leap_years_before(year: u16) -> u64 {
-    let before = u64::from(year) - 1;
-    before / 4 - before / 100 + before / 400
-}
-
 /// Formats a time as in a document: `2026-11-21T00:00:00Z`.
 pub fn format_time(time: TimestampMs) -> String {
-    let (seconds, fraction) = (time.get() / 1000, time.get() % 1000);
-    let (days, second_of_day) = (seconds / DAY_SECONDS, seconds % DAY_SECONDS);
-    let (year, month, day) = date_of_day(days);
-    let (hour, minute) = (second_of_day / 3600, second_of_day / 60 % 60);
-    let second = second_of_day % 60;
-    let fraction = match fraction {
+    // A peer may send any time, and the years of jiff end at 9999.
+    let (cycles, rest) = (time.get() / CYCLE_MILLIS, time.get() % CYCLE_MILLIS);
+    let civil = EPOCH + Duration::from_millis(rest);
+    let year = cycles * CYCLE_YEARS + u64::from(civil.year().unsigned_abs());
+    let fraction = match civil.millisecond() {
         0 => String::new(),
         milliseconds => format!(".{milliseconds:03}"),
     };
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
-}
-
-/// Returns the date `days` after the epoch.
-fn date_of_day(days: u64) -> (u64, u64, u64) {
-    // Counted from 1 March of year 0: the leap day is then the last day of a year, and
-    // the months repeat in groups of five with 153 days.
-    const DAYS_FROM_MARCH_0: u64 = 719_468;
-    const CYCLE_DAYS: u64 = 146_097;
-    let days = days + DAYS_FROM_MARCH_0;
-    let (cycle, day) = (days / CYCLE_DAYS, days % CYCLE_DAYS);
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let day_of_year = day - (365 * year + year / 4 - year / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = (month_from_march + 2) % 12 + 1;
-    (cycle * 400 + year + u64::from(month <= 2), month, day)
+    format!("{year}-{}{fraction}Z", civil.strftime("%m-%dT%H:%M:%S"))
 }
 
 #[cfg(test)]
@@ -132,11 +109,21 @@ mod tests {
             ("2024-12-31T23:59:59.999Z", 1_735_689_599_999),
             ("2100-01-01T00:00:00Z", TIME_END.get()),
             ("2100-03-01T00:00:00Z", 4_107_542_400_000),
+            ("2026-11-21T00:00:00.050Z", 1_795_219_200_050),
+            ("9999-12-31T23:59:59.999Z", 253_402_300_799_999),
         ] {
             let time = TimestampMs::new(milliseconds);
             assert_eq!(read_time(text), Ok(time), "{text}");
             assert_eq!(format_time(time), text);
         }
+    }
+
+    #[test]
+    fn latest_time_is_formatted() {
+        assert_eq!(
+            format_time(TimestampMs::new(u64::MAX)),
+            "584556019-04-03T14:25:51.615Z"
+        );
     }
 
     #[test]
@@ -168,6 +155,7 @@ mod tests {
             ("2026-11-21T00:00:00.0001Z", Problem::TimeTooFine),
             ("2026-11-21T00:00:00.0000000000001Z", Problem::TimeTooFine),
             ("1969-12-31T23:59:59Z", Problem::TimeOutOfRange),
+            ("1969-12-31T23:59:59.999Z", Problem::TimeOutOfRange),
             ("0000-01-01T00:00:00Z", Problem::TimeOutOfRange),
         ] {
             assert_eq!(read_time(text), Err(problem), "{text}");

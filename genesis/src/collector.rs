@@ -3,8 +3,9 @@
 //! Invariant: in whatever order errors are reported, the collector retains the first
 //! [`ERROR_COUNT_MAX`] of the document, and its memory is bounded.
 
-use crate::errors::{ERROR_COUNT_MAX, FieldPath, GenesisError, GenesisErrors, Line};
+use crate::errors::{ERROR_COUNT_MAX, FieldPath, GenesisError, GenesisErrors};
 use crate::problem::Problem;
+use crate::toml_text::Line;
 
 /// Function that returns the line of a field.
 type FindLine<'t> = Box<dyn Fn(&FieldPath) -> Option<Line> + 't>;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::{self, Write};
 
 use crate::problem::Problem;
+use crate::toml_text::Line;
 
 /// Maximum number of reported errors. Too low: errors are omitted that a user could
 /// correct. Too high: a malicious document fills the memory with messages.
@@ -11,28 +12,6 @@ pub const ERROR_COUNT_MAX: usize = 1_000;
 
 /// Maximum length of a displayed key; longer keys are truncated.
 const SHOWN_KEY_CHARS_MAX: usize = 64;
-
-/// Line number in a document, from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Line(u32);
-
-impl Line {
-    /// Creates a line number.
-    pub const fn new(number: u32) -> Self {
-        Self(number)
-    }
-
-    /// Returns the number.
-    pub const fn get(self) -> u32 {
-        self.0
-    }
-}
-
-impl fmt::Display for Line {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}", self.0)
-    }
-}
 
 /// Path to a value: keys and indices, outermost first.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -38,10 +38,11 @@ mod read;
 mod rules;
 mod slots;
 mod time;
+pub mod toml_text;
 
 pub use application::AbciApplication;
 pub use consensus::{Consensus, ConsensusKind, RaftTiming, RoundTiming, SoloTiming};
-pub use errors::{ERROR_COUNT_MAX, GenesisError, GenesisErrors, Line};
+pub use errors::{ERROR_COUNT_MAX, GenesisError, GenesisErrors};
 pub use explanation::Explanation;
 pub use genesis::{
     ACCOUNT_COUNT_MAX, Account, BOOTSTRAP_COUNT_MAX, Genesis, GenesisParts, GenesisValidator,
@@ -60,3 +61,4 @@ pub use quantity::{Quantity, format_period, parse_period};
 pub use read::GENESIS_BYTES_MAX;
 pub use slots::Slots;
 pub use time::{format_time, parse_time};
+pub use toml_text::Line;

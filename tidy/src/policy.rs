@@ -156,7 +156,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         &[Primitives, Genesis, Zk, Tree, Chain],
     ),
     ("node/api", Api, &[Primitives, Genesis, Zk, Chain]),
-    ("node/config", Config, &[Primitives]),
+    ("node/config", Config, &[Primitives, Genesis]),
     (
         "node/anchor",
         Anchor,

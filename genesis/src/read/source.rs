@@ -1,13 +1,12 @@
 //! Parsed text of a document, with the lines of its values.
 
-use std::cell::OnceCell;
-
 use toml::de::{DeTable, DeValue};
 
 use super::key_depth::find_deep_key;
 use crate::collector::ErrorCollector;
-use crate::errors::{FieldPath, GenesisError, GenesisErrors, Line, PathSegment};
+use crate::errors::{FieldPath, GenesisError, GenesisErrors, PathSegment};
 use crate::problem::Problem;
+use crate::toml_text::{Line, LineIndex};
 
 /// Maximum size of a document. It fits the maximum number of accounts, with comments.
 /// Longer text is not parsed.
@@ -107,29 +106,5 @@ fn document_error(line: Option<Line>, problem: Problem) -> GenesisError {
         line,
         field: FieldPath::root().to_string(),
         problem,
-    }
-}
-
-/// Converts byte offsets to lines. Most documents have no errors, so the lines are
-/// counted on first use.
-struct LineIndex<'t> {
-    text: &'t str,
-    ends: OnceCell<Vec<usize>>,
-}
-
-impl<'t> LineIndex<'t> {
-    fn of(text: &'t str) -> Self {
-        let ends = OnceCell::new();
-        Self { text, ends }
-    }
-
-    fn line_at(&self, offset: usize) -> Line {
-        let is_end = |(at, byte): (usize, u8)| (byte == b'\n').then_some(at);
-        let ends = self.ends.get_or_init(|| {
-            let bytes = self.text.bytes().enumerate();
-            bytes.filter_map(is_end).collect()
-        });
-        let before = ends.partition_point(|end| *end < offset);
-        Line::new(u32::try_from(before + 1).expect("the text is shorter than 2^32 bytes"))
     }
 }

@@ -2,17 +2,11 @@
 
 use pyralog_primitives::text::nearest_word;
 
-/// Maximum length of a mistyped key.
-const KEY_BYTES_MAX: usize = 64;
-/// Minimum length of a prefix; shorter ones match too many keys.
-const PREFIX_BYTES_MIN: usize = 3;
+use crate::toml_text::{PREFIX_BYTES_MIN, normalize_key};
 
 /// Returns the known key most similar to `key`, if there is a similar one.
 pub(crate) fn suggest(key: &str, known: &[&'static str]) -> Option<&'static str> {
-    if key.len() > KEY_BYTES_MAX {
-        return None;
-    }
-    let spelled = key.to_lowercase().replace(['-', ' '], "_");
+    let spelled = normalize_key(key)?;
     let begins = |candidate: &&&str| {
         spelled.len() >= PREFIX_BYTES_MIN
             && (candidate.starts_with(&spelled) || spelled.starts_with(**candidate))
@@ -40,7 +34,7 @@ mod tests {
         ] {
             assert_eq!(suggest(key, &known), expected, "{key}");
         }
-        let long = format!("stake{}", "x".repeat(KEY_BYTES_MAX));
+        let long = format!("stake{}", "x".repeat(64));
         assert_eq!(suggest(&long, &known), None);
     }
 }

@@ -4,13 +4,14 @@
 use std::ops::Range;
 use std::path::Path;
 
+use pyralog_genesis::toml_text::{Line, LineIndex};
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::error::ConfigError;
 use crate::error_kind::ConfigErrorKind;
 use crate::layers::ConfigMerger;
-use crate::origin::{LineNumber, Origin};
+use crate::origin::Origin;
 use crate::suggest::{suggest_section, suggest_setting};
 use crate::table::{SECTIONS, Setting, find_setting};
 use crate::value::ValueKind;
@@ -30,7 +31,7 @@ const DUPLICATE_KEY: &str = "duplicate key";
 
 /// Result of one line: a setting with its unquoted value, or an error.
 struct ParsedLine {
-    line: LineNumber,
+    line: Line,
     outcome: Result<(&'static Setting, String), (String, ConfigErrorKind)>,
 }
 
@@ -67,27 +68,21 @@ fn read(text: &str) -> Vec<ParsedLine> {
 
 struct Reader<'t> {
     text: &'t str,
-    line_ends: Vec<usize>,
+    lines: LineIndex<'t>,
     parsed_lines: Vec<ParsedLine>,
 }
 
 impl<'t> Reader<'t> {
     fn new(text: &'t str) -> Self {
-        let ends = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         Self {
             text,
-            line_ends: ends.map(|(at, _)| at).collect(),
+            lines: LineIndex::of(text),
             parsed_lines: Vec::new(),
         }
     }
 
-    fn line(&self, at: usize) -> LineNumber {
-        let before = self.line_ends.partition_point(|end| *end < at);
-        LineNumber::new(u32::try_from(before + 1).unwrap_or(u32::MAX))
-    }
-
     fn report(&mut self, at: usize, key: &str, problem: ConfigErrorKind) {
-        let line = self.line(at);
+        let line = self.lines.line_at(at);
         let outcome = Err((key.to_owned(), problem));
         self.parsed_lines.push(ParsedLine { line, outcome });
     }
@@ -137,7 +132,7 @@ impl<'t> Reader<'t> {
             };
             match unquoted_value(setting, value.get_ref()) {
                 Ok(text) => {
-                    let line = self.line(at);
+                    let line = self.lines.line_at(at);
                     let outcome = Ok((setting, text));
                     self.parsed_lines.push(ParsedLine { line, outcome });
                 }

@@ -41,7 +41,7 @@ pub use file::CONFIG_BYTES_MAX;
 pub use home::home_directory;
 pub use layers::Layers;
 pub use loaded::{Entry, LoadedConfig, PORTS_PER_INSTANCE};
-pub use origin::{LineNumber, Origin};
+pub use origin::Origin;
 pub use settings::{
     ConsensusSettings, ConsoleSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings,
     LogFormat, LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,

@@ -3,27 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-/// Line number in a file, counted from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LineNumber(u32);
-
-impl LineNumber {
-    /// Creates a line number.
-    pub const fn new(number: u32) -> Self {
-        Self(number)
-    }
-
-    /// Returns the number.
-    pub const fn get(self) -> u32 {
-        self.0
-    }
-}
-
-impl fmt::Display for LineNumber {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}", self.0)
-    }
-}
+use pyralog_genesis::Line;
 
 /// Source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +21,7 @@ pub enum Origin {
         /// Path, as the caller passed it.
         path: PathBuf,
         /// Line of the setting.
-        line: LineNumber,
+        line: Line,
     },
     /// The environment variable with this name.
     Environment(String),

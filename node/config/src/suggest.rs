@@ -1,13 +1,9 @@
 //! Suggestions for misspelled settings.
 
+use pyralog_genesis::toml_text::{PREFIX_BYTES_MIN, normalize_key};
 use pyralog_primitives::text::nearest_word;
 
 use crate::table::{SECTIONS, Setting, all_settings, find_setting};
-
-/// Maximum length of a key that can be a typing error.
-const KEY_BYTES_MAX: usize = 64;
-/// Minimum length of a prefix; shorter ones match too many settings.
-const PREFIX_BYTES_MIN: usize = 3;
 
 /// Returns the setting most similar to `key`, such as `rpc.listen`, if one is similar
 /// enough: with few typing errors, truncated, or in another section.
@@ -29,11 +25,6 @@ pub(crate) fn suggest_setting(key: &str) -> Option<&'static Setting> {
 pub(crate) fn suggest_section(name: &str) -> Option<&'static str> {
     let sections = SECTIONS.iter().map(|section| section.name);
     nearest_word(&normalize_key(name)?, sections)
-}
-
-fn normalize_key(key: &str) -> Option<String> {
-    let is_short = key.len() <= KEY_BYTES_MAX;
-    is_short.then(|| key.to_lowercase().replace(['-', ' '], "_"))
 }
 
 #[cfg(test)]
@@ -59,7 +50,7 @@ mod tests {
             let suggestion = suggest_setting(key).map(|setting| setting.key);
             assert_eq!(suggestion, expected, "{key}");
         }
-        let long = format!("rpc.listen{}", "x".repeat(KEY_BYTES_MAX));
+        let long = format!("rpc.listen{}", "x".repeat(64));
         assert!(suggest_setting(&long).is_none());
     }
 

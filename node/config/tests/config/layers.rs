@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use pyralog_config::{Layers, LineNumber, LoadedConfig, LogFormat, Origin, Settings};
+use pyralog_config::{Layers, LoadedConfig, LogFormat, Origin, Settings};
 use pyralog_primitives::{BlockCount, ByteCount};
 
 fn load(layers: &Layers) -> LoadedConfig {
@@ -106,7 +106,7 @@ fn precedence_does_not_depend_on_call_order() {
         assert_eq!(shown_origin(&loaded, key), origin);
     }
     let path = "config.toml".into();
-    let line = LineNumber::new(4);
+    let line = pyralog_genesis::Line::new(4);
     assert_eq!(
         loaded.origin("rpc.subscription_count_max"),
         Some(&Origin::File { path, line })

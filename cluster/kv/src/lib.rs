@@ -26,7 +26,6 @@
 
 mod checkpoint;
 mod compaction;
-mod crc32c;
 mod database;
 mod engine;
 mod error;

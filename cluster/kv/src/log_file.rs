@@ -17,8 +17,6 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use crate::crc32c::masked_crc32c;
-
 const BLOCK_BYTES: usize = 32 * 1024;
 const HEADER_BYTES: usize = 7;
 
@@ -199,6 +197,14 @@ fn parse_fragment(bytes: &[u8]) -> Result<(FragmentKind, usize), &'static str> {
     } else {
         Err("a checksum is wrong")
     }
+}
+
+/// Returns the checksum as the engine writes it: masked, so that it can be stored in checksummed data.
+fn masked_crc32c(bytes: &[u8]) -> u32 {
+    const MASK_DELTA: u32 = 0xa282_ead8;
+    crc32c::crc32c(bytes)
+        .rotate_right(15)
+        .wrapping_add(MASK_DELTA)
 }
 
 #[cfg(test)]

@@ -55,29 +55,12 @@ pub fn nearest_word<'known>(
     let max = DISTANCE_MAX.min(word.chars().count().saturating_sub(1));
     let known = known
         .into_iter()
-        .map(|known| (edit_distance(word, known), known));
+        .map(|known| (strsim::levenshtein(word, known), known));
     let near = known.filter(|(distance, _)| *distance <= max);
     // On a tie, prefer a known word that starts with the typed text, which may be
     // incomplete.
     near.min_by_key(|(distance, known)| (*distance, !known.starts_with(word)))
         .map(|(_, known)| known)
-}
-
-/// Returns the Levenshtein distance: the minimum number of characters to insert, remove
-/// or replace.
-fn edit_distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (line, c) in one.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = line + 1;
-        for (column, d) in other.iter().enumerate() {
-            let replaced = diagonal + usize::from(c != *d);
-            diagonal = row[column + 1];
-            row[column + 1] = replaced.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[other.len()]
 }
 
 /// Decodes lower-case hex.
@@ -240,20 +223,6 @@ mod tests {
             assert_eq!(nearest_word(word, known), expected, "{word}");
         }
         assert_eq!(nearest_word(&"x".repeat(65), ["x"]), None);
-    }
-
-    #[test]
-    fn distance_counts_characters() {
-        for (one, other, expected) in [
-            ("", "", 0),
-            ("", "abc", 3),
-            ("abc", "", 3),
-            ("stake", "stake", 0),
-            ("steak", "stake", 2),
-            ("kitten", "sitting", 3),
-        ] {
-            assert_eq!(edit_distance(one, other), expected, "{one} {other}");
-        }
     }
 
     #[test]

@@ -157,28 +157,12 @@ fn nearest_word(typed: &str) -> Option<&'static str> {
     let nearest = || {
         words
             .iter()
-            .map(|word| (edit_distance(typed, word), word))
+            .map(|word| (strsim::levenshtein(typed, word), word))
             .min_by_key(|(edits, _)| *edits)
             .filter(|(edits, _)| *edits <= EDITS_MAX)
             .map(|(_, word)| word)
     };
     same_start.or_else(nearest).copied()
-}
-
-/// Returns the Levenshtein distance: how many letters must be added, removed or changed
-/// to turn one word into the other.
-fn edit_distance(from: &str, to: &str) -> usize {
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (at, letter) in from.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = at + 1;
-        for (column, other) in to.bytes().enumerate() {
-            let change = diagonal + usize::from(letter != other);
-            diagonal = row[column + 1];
-            row[column + 1] = change.min(row[column] + 1).min(diagonal + 1);
-        }
-    }
-    row[to.len()]
 }
 
 #[cfg(test)]
@@ -222,7 +206,7 @@ mod tests {
             let typed = &word[..word.len() - 1];
             if !Language::English.word_list().contains(&typed) {
                 let near = nearest_word(typed).expect("one letter is missing");
-                assert!(edit_distance(typed, near) <= 2, "{typed} {near}");
+                assert!(strsim::levenshtein(typed, near) <= 2, "{typed} {near}");
             }
         }
     }

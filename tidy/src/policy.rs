@@ -120,17 +120,21 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ),
     ("consensus/*", Engine, &[Primitives, Consensus]),
     ("p2p", P2p, &[Primitives]),
-    ("p2p/swarm", P2p, &[Primitives, P2p]),
+    ("p2p/swarm", P2p, &[Primitives, Io, P2p]),
     ("cluster/kv", Kv, &[Primitives, Io]),
     ("cluster/records", Records, &[Primitives]),
     ("cluster/types", Types, &[Primitives, Records]),
     ("cluster/sql", Sql, &[Primitives, Records, Types]),
-    ("cluster/archive", Cluster, &[Primitives, Records, Types]),
+    (
+        "cluster/archive",
+        Cluster,
+        &[Primitives, Io, Records, Types],
+    ),
     ("cluster/pgwire", Cluster, &[Types]),
     (
         "cluster/pyramid",
         Cluster,
-        &[Primitives, Kv, Records, Types, Cluster],
+        &[Primitives, Io, Kv, Records, Types, Cluster],
     ),
     ("cluster/catalog", Sql, &[Types, Sql]),
     ("cluster/raft", Cluster, &[Primitives, Io, Kv]),
@@ -144,7 +148,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "chain/store",
         Store,
-        &[Primitives, Genesis, Kv, Tree, Chain],
+        &[Primitives, Io, Genesis, Kv, Tree, Chain],
     ),
     ("chain/light", Chain, &[Primitives, Genesis]),
     (

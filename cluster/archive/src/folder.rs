@@ -4,9 +4,11 @@
 //! with unknown names after a crash.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use pyralog_io::file::{Access, parent_dir, remove_staged, sync_dir, write_atomically};
 
 use crate::error::Cause;
 
@@ -23,15 +25,15 @@ pub(crate) fn check_mounted(root: &Path) -> Result<(), Cause> {
 
 /// Marks a folder as an archive, durably.
 pub(crate) fn mark(root: &Path) -> Result<(), Cause> {
-    let marker = root.join(MARKER);
-    File::create(&marker)?;
-    Ok(sync_parent(&marker)?)
+    File::create(root.join(MARKER))?;
+    Ok(sync_dir(root)?)
 }
 
 /// Creates the folder durably, unless it exists. Only its owner can read a new one.
 pub(crate) fn create(root: &Path) -> Result<(), Cause> {
     let created = DirBuilder::new().mode(0o700).create(root);
-    let created = ignore(created, io::ErrorKind::AlreadyExists).and_then(|()| sync_parent(root));
+    let created =
+        ignore(created, io::ErrorKind::AlreadyExists).and_then(|()| sync_dir(parent_dir(root)));
     created.map_err(|error| Cause::Storage(error.to_string()))
 }
 
@@ -48,15 +50,10 @@ pub(crate) fn has_files(root: &Path) -> Result<bool, Cause> {
 pub(crate) fn write(root: &Path, name: &str, content: &[u8]) -> Result<(), Cause> {
     check_mounted(root)?;
     let path = root.join(name);
-    let table = path.parent().unwrap_or(root);
+    let table = parent_dir(&path);
     ignore(fs::create_dir(table), io::ErrorKind::AlreadyExists)?;
-    sync_parent(table)?;
-    let partial = partial_path(&path);
-    let mut file = File::create_new(&partial)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&partial, &path)?;
-    Ok(sync_parent(&path)?)
+    sync_dir(parent_dir(table))?;
+    Ok(write_atomically(&path, content, Access::Default)?)
 }
 
 /// Reads a file that must have this length.
@@ -76,18 +73,12 @@ pub(crate) fn read(root: &Path, name: &str, length: u64) -> Result<Vec<u8>, Caus
 pub(crate) fn delete(root: &Path, name: &str) -> Result<(), Cause> {
     check_mounted(root)?;
     let path = root.join(name);
-    for path in [&partial_path(&path), &path] {
-        ignore(fs::remove_file(path), io::ErrorKind::NotFound)?;
-    }
-    Ok(ignore(sync_parent(&path), io::ErrorKind::NotFound)?)
-}
-
-fn partial_path(path: &Path) -> PathBuf {
-    path.with_extension("partial")
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(path.parent().unwrap_or(path))?.sync_all()
+    remove_staged(&path)?;
+    ignore(fs::remove_file(&path), io::ErrorKind::NotFound)?;
+    Ok(ignore(
+        sync_dir(parent_dir(&path)),
+        io::ErrorKind::NotFound,
+    )?)
 }
 
 fn ignore(result: io::Result<()>, kind: io::ErrorKind) -> io::Result<()> {

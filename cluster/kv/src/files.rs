@@ -16,10 +16,11 @@
 //! durable when it was written. After a power loss it may be lower.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read, Write};
+use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use pyralog_io::file::{Access, create_dir_durably, rename_durably, write_atomically};
 use pyralog_io::lock::{LockError, LockFile};
 use pyralog_primitives::Hash;
 
@@ -177,45 +178,19 @@ impl Layout {
     /// Syncs the new store, then renames it to `data`.
     pub(crate) fn finish_creation(&self, id: Hash, writes: u64) -> Result<(), OpenError> {
         let new = self.dir.join(DATA_NEW);
-        let small = [
-            (
-                new.join(STORE),
-                store_file_text(&self.kind, id).into_bytes(),
-            ),
-            (new.join(ACKNOWLEDGED), encode_acknowledged(writes).to_vec()),
-        ];
-        for (path, bytes) in small {
-            let write = || {
-                let mut file = File::create_new(&path)?;
-                file.write_all(&bytes)?;
-                file.sync_all()
-            };
-            write().map_err(io_error("writing", &path))?;
-        }
-        sync_dir(&new)?;
-        let data = self.dir.join(DATA);
-        std::fs::rename(&new, &data).map_err(io_error("renaming", &new))?;
-        sync_dir(&self.dir)
+        let write = |name, content: &[u8]| {
+            let path = new.join(name);
+            write_atomically(&path, content, Access::Default).map_err(io_error("writing", &path))
+        };
+        write(STORE, store_file_text(&self.kind, id).as_bytes())?;
+        write(ACKNOWLEDGED, &encode_acknowledged(writes))?;
+        rename_durably(&new, &self.dir.join(DATA)).map_err(io_error("renaming", &new))
     }
 }
 
 /// Creates a directory and its parents durably.
 pub(crate) fn make_dir(dir: &Path) -> Result<(), OpenError> {
-    if dir.is_dir() {
-        return Ok(());
-    }
-    let above = match dir.parent() {
-        Some(above) if above != Path::new("") => above,
-        _ => Path::new("."),
-    };
-    make_dir(above)?;
-    std::fs::create_dir(dir).map_err(io_error("making", dir))?;
-    sync_dir(above)
-}
-
-fn sync_dir(dir: &Path) -> Result<(), OpenError> {
-    let sync = || File::open(dir)?.sync_all();
-    sync().map_err(io_error("syncing directory", dir))
+    create_dir_durably(dir, Access::Default).map_err(io_error("making", dir))
 }
 
 fn read_small_file(path: &Path) -> Result<Vec<u8>, std::io::Error> {

@@ -19,12 +19,13 @@ use std::fs::OpenOptions;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use pyralog_io::file::{Access, create_dir_durably, sync_dir};
 use pyralog_io::lock::{LockError, LockFile};
 
 use crate::clock::ScarabTime;
 use crate::error::{OpenError, io_error};
 use crate::id::WorkerId;
-use crate::identity::{IDENTITY, IDENTITY_NEW, Identity, sync_dir};
+use crate::identity::{IDENTITY, IDENTITY_NEW, Identity};
 use crate::sequence::{SEQUENCE_COUNT_MAX, SequenceMark, SequenceName};
 
 const LOCK: &str = "LOCK";
@@ -253,16 +254,7 @@ fn read_marks(dir: &Path) -> Result<HighWaterMarks, OpenError> {
 
 /// Creates a directory and its parents, and syncs them.
 fn make_dir(dir: &Path) -> Result<(), OpenError> {
-    if dir.is_dir() {
-        return Ok(());
-    }
-    let parent = match dir.parent() {
-        Some(parent) if parent != Path::new("") => parent,
-        _ => Path::new("."),
-    };
-    make_dir(parent)?;
-    std::fs::create_dir(dir).map_err(io_error("creating", dir))?;
-    sync_dir(parent).map_err(io_error("syncing", parent))
+    create_dir_durably(dir, Access::Default).map_err(io_error("creating", dir))
 }
 
 fn lock_dir(dir: &Path) -> Result<LockFile, OpenError> {

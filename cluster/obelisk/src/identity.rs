@@ -21,6 +21,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::SystemTime;
 
+use pyralog_io::file::{Access, write_atomically_with};
+
 use crate::error::{OpenError, io_error};
 use crate::id::WorkerId;
 
@@ -34,6 +36,7 @@ const HASH_CONTEXT: &str = "pyralog 2026-12-23 obelisk identity file v1";
 const FILE_BYTES_MAX: u64 = 4096;
 
 pub(crate) const IDENTITY: &str = "OBELISK";
+/// Name of the file while it is written.
 pub(crate) const IDENTITY_NEW: &str = "OBELISK.new";
 
 /// Inode number and creation time of a file. A copy has others.
@@ -126,36 +129,21 @@ impl Identity {
 
     /// Replaces the file atomically, and syncs it.
     pub(crate) fn write(dir: &Path, worker: WorkerId, incarnation: u64) -> Result<(), OpenError> {
-        let new = dir.join(IDENTITY_NEW);
-        match std::fs::remove_file(&new) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(io_error("removing", &new)(error));
-            }
-            _ => {}
-        }
-        let write = || {
-            let mut file = File::create_new(&new)?;
-            let FileOrigin { inode, created_ns } = FileOrigin::of(&file)?;
+        let path = dir.join(IDENTITY);
+        let fill = |file: &mut File| {
+            let FileOrigin { inode, created_ns } = FileOrigin::of(file)?;
             let content = format!(
                 "{MAGIC}\nformat {FORMAT}\nworker {worker}\nincarnation {incarnation}\n\
                  inode {inode}\ncreated {created_ns}\n"
             );
             let text = format!("{content}{}", hash_line(&content));
-            file.write_all(text.as_bytes())?;
-            file.sync_all()
+            file.write_all(text.as_bytes())
         };
-        write().map_err(io_error("writing", &new))?;
-        std::fs::rename(&new, dir.join(IDENTITY)).map_err(io_error("renaming", &new))?;
-        sync_dir(dir).map_err(io_error("syncing", dir))
+        write_atomically_with(&path, Access::Default, fill).map_err(io_error("writing", &path))
     }
 }
 
 fn hash_line(content: &str) -> String {
     let hash = blake3::derive_key(HASH_CONTEXT, content.as_bytes());
     format!("hash {}\n", blake3::Hash::from(hash))
-}
-
-/// Syncs a directory, which makes created and renamed files durable.
-pub(crate) fn sync_dir(dir: &Path) -> std::io::Result<()> {
-    File::open(dir)?.sync_all()
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, mpsc};
 use std::thread::{Builder, JoinHandle};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use pyralog_io::file::rename_durably;
 use pyralog_kv::{
     Batch, CheckpointError, Database, DatabaseMetadata as _, Durability, Options, ReadError,
     Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
@@ -395,12 +396,10 @@ impl Pyramid {
         let _guard = self.lock_archive();
         self.checkpoint(&incomplete)?;
         Self::open_existing(&incomplete, Options::default())?.detach()?;
-        let renamed = std::fs::rename(&incomplete, dir)
-            .and_then(|()| std::fs::File::open(dir.join(".."))?.sync_all());
-        let cause = |error| format!("cannot rename {}: {error}", incomplete.display());
-        Ok(renamed.map_err(|error| CheckpointError::Engine {
-            cause: cause(error),
-        })?)
+        rename_durably(&incomplete, dir).map_err(|error| {
+            let cause = format!("cannot rename {}: {error}", incomplete.display());
+            CheckpointError::Engine { cause }.into()
+        })
     }
 }
 

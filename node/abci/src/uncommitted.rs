@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
+use pyralog_io::file::{parent_dir, sync_dir};
 use pyralog_primitives::Height;
 
 type Digest = [u8; blake3::OUT_LEN];
@@ -35,7 +36,7 @@ impl UncommittedBlock {
             .create(true)
             .truncate(false)
             .open(path)?;
-        File::open(path.parent().unwrap_or(path))?.sync_all()?;
+        sync_dir(parent_dir(path))?;
         let (mut height, mut instance, mut results) = ([0; 8], UNKNOWN, UNKNOWN);
         if file.metadata()?.len() > 0 {
             for field in [&mut height[..], &mut instance, &mut results] {

@@ -3,13 +3,14 @@
 //! The content is in memory. It is written to one file when the Raft log is purged; after a crash, the log
 //! has the commands since then.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
+use pyralog_io::file::{Access, write_atomically_with};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
 
@@ -155,14 +156,10 @@ impl ReplicatedFiles {
         }
         let applied = state.applied.as_ref().map(Applied::encode);
         let bytes = borsh::to_vec(&(applied, &state.content))?;
-        let new = self.path.with_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(blake3::hash(&bytes).as_bytes())?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, &self.path)?;
-        let dir = self.path.parent().ok_or(io::ErrorKind::InvalidInput)?;
-        File::open(dir)?.sync_all()?;
+        write_atomically_with(&self.path, Access::Default, |file| {
+            file.write_all(blake3::hash(&bytes).as_bytes())?;
+            file.write_all(&bytes)
+        })?;
         state.is_saved = true;
         Ok(())
     }

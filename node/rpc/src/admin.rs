@@ -9,16 +9,16 @@
 //! file, not with the token that it wrote itself.
 
 use std::fs::File;
-use std::io::{self, Read, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, Read};
+use std::path::PathBuf;
 
 use hyper::header::{AUTHORIZATION, HeaderMap};
 use jsonrpsee::Extensions;
 use pyralog_api::{RpcError, RpcErrorKind, simulation_consent};
+use pyralog_io::file::{Access, write_atomically};
 use pyralog_primitives::transaction::TransactionBody;
 use pyralog_primitives::{Hash, Signature};
 use subtle::ConstantTimeEq;
-use tempfile::NamedTempFile;
 use zeroize::Zeroizing;
 
 use crate::middleware::Caller;
@@ -39,11 +39,7 @@ impl AdminToken {
         let mut bytes = Zeroizing::new([0; 32]);
         getrandom::fill(bytes.as_mut()).map_err(io::Error::other)?;
         let text = Zeroizing::new(format!("{}\n", Hash::new(*bytes)));
-        // Only its owner can read a temporary file.
-        let home = path.parent().unwrap_or(Path::new("."));
-        let mut file = NamedTempFile::with_prefix_in("admin-token.", home)?;
-        file.write_all(text.as_bytes())?;
-        file.persist(&path)?;
+        write_atomically(&path, text.as_bytes(), Access::Owner)?;
         Ok(Self { path })
     }
 

@@ -13,17 +13,17 @@
 //! error, so that the operator learns of a failing disk.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_io::file::{Access, write_atomically};
 use pyralog_primitives::GenesisHash;
 use pyralog_primitives::codec::{Canonical, DecodeError, List, Version};
 
 use crate::peer_store::{BANS_MAX, KNOWN_PEERS_MAX, REASON_BYTES_MAX, StoredBan, StoredPeer};
 
 const FILE_NAME: &str = "peers";
-const TEMPORARY_FILE_NAME: &str = "peers.new";
 const CHECKSUM_CONTEXT: &str = "pyralog 2026-11-30 peers file v1";
 const CHECKSUM_BYTES: usize = 32;
 
@@ -124,20 +124,10 @@ fn parse(bytes: &[u8]) -> Result<PeersFile, String> {
 
 /// Replaces the file atomically.
 pub(crate) fn save(directory: &Path, stored: &PeersFile) -> Result<(), PeersFileError> {
-    let (path, new) = (
-        directory.join(FILE_NAME),
-        directory.join(TEMPORARY_FILE_NAME),
-    );
+    let path = directory.join(FILE_NAME);
     let mut bytes = stored.encode();
     bytes.extend(checksum(&bytes));
-    let write = || {
-        let mut file = File::create(&new)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        File::open(directory)?.sync_all()
-    };
-    write().map_err(io_error(&path))
+    write_atomically(&path, &bytes, Access::Default).map_err(io_error(&path))
 }
 
 fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {

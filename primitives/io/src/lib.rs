@@ -1,3 +1,4 @@
 //! Access to files and sockets that all parts of Pyralog share.
 
+pub mod file;
 pub mod lock;

@@ -11,13 +11,13 @@
 //! its marker.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use pyralog_genesis::ConsensusKind;
+use pyralog_io::file::{Access, write_atomically};
 use pyralog_primitives::{GenesisHash, PublicKey};
 use serde::{Deserialize, Serialize};
 
@@ -224,7 +224,7 @@ impl Record {
 
     /// Writes the file atomically.
     pub(crate) fn write(&self, path: &Path) -> Result<(), NetError> {
-        write_file_atomically(path, &self.text(), 0o600)
+        write_file_atomically(path, &self.text(), Access::Owner)
     }
 }
 
@@ -243,17 +243,12 @@ impl TryFrom<NodeEntry> for Node {
 }
 
 /// Writes a file atomically, with these permissions. Replaces an existing one.
-pub(crate) fn write_file_atomically(path: &Path, text: &str, mode: u32) -> Result<(), NetError> {
-    let failed = || NetError::io("write", path);
-    let mut staged = path.as_os_str().to_owned();
-    staged.push(".new");
-    let staged = PathBuf::from(staged);
-    let mut options = File::options();
-    options.write(true).create(true).truncate(true).mode(mode);
-    let mut file = options.open(&staged).map_err(failed())?;
-    std::io::Write::write_all(&mut file, text.as_bytes()).map_err(failed())?;
-    file.sync_all().map_err(failed())?;
-    fs::rename(&staged, path).map_err(failed())
+pub(crate) fn write_file_atomically(
+    path: &Path,
+    text: &str,
+    access: Access,
+) -> Result<(), NetError> {
+    write_atomically(path, text.as_bytes(), access).map_err(NetError::io("write", path))
 }
 
 #[cfg(test)]
@@ -303,9 +298,9 @@ boot = "b""#;
             record().write(&path).unwrap();
             assert_eq!(Record::read(&path, &name()).unwrap(), record());
         }
-        let mode = std::os::unix::fs::MetadataExt::mode(&fs::metadata(&path).unwrap());
+        let mode = std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(&path).unwrap());
         assert_eq!(mode & 0o777, 0o600);
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 
     #[test]

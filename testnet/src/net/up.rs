@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_api::PyralogClient;
 use pyralog_genesis::ConsensusKind;
+use pyralog_io::file::{Access, rename_durably};
 use pyralog_primitives::TimestampMs;
 use tokio::time::{Instant, sleep};
 
@@ -194,7 +195,7 @@ fn prepare(
     staging.remove()?;
     let written = write(&record, &staging, &document).and_then(|()| {
         let failed = NetError::io("create", directory.path());
-        std::fs::rename(staging.path(), directory.path()).map_err(failed)
+        rename_durably(staging.path(), directory.path()).map_err(failed)
     });
     written.inspect_err(|_| {
         // Leftovers are also removed when a network of this name is created again.
@@ -231,8 +232,12 @@ fn nodes(
 /// Writes all files of a network that has no process yet.
 fn write(record: &Record, directory: &NetDirectory, document: &str) -> Result<(), NetError> {
     make_directory(directory.path())?;
-    write_file_atomically(&directory.genesis(), document, 0o644)?;
-    write_file_atomically(&directory.password(), &format!("{PASSWORD}\n"), 0o600)?;
+    write_file_atomically(&directory.genesis(), document, Access::Default)?;
+    write_file_atomically(
+        &directory.password(),
+        &format!("{PASSWORD}\n"),
+        Access::Owner,
+    )?;
     for node in &record.nodes {
         write_home(record, node, directory)?;
     }
@@ -259,19 +264,19 @@ fn write_home(record: &Record, node: &Node, directory: &NetDirectory) -> Result<
     let chain = home.join(net.chain_id().as_str());
     make_directory(&chain)?;
     let key = node_key_text(net, node.name);
-    write_file_atomically(&chain.join("node.key"), &key, 0o600)?;
+    write_file_atomically(&chain.join("node.key"), &key, Access::Owner)?;
     let keys = home.join("keys");
     if node.name.role() == Role::Validator {
         make_directory(&keys)?;
         write_file_atomically(
             &keys.join(format!("{ACCOUNT_KEY}.json")),
             &keystore(net, node.name)?,
-            0o600,
+            Access::Owner,
         )?;
     }
     if let Some(signer) = signer_of(record.consensus, node.name) {
         let path = keys.join(format!("{}.json", node.name));
-        write_file_atomically(&path, &keystore(net, signer)?, 0o600)?;
+        write_file_atomically(&path, &keystore(net, signer)?, Access::Owner)?;
     }
     Ok(())
 }

@@ -20,6 +20,7 @@ use crate::{CommitError, ImportError, Store, View};
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_chain::BLOCK_WRITE_BYTES_MAX;
 use pyralog_genesis::Genesis;
+use pyralog_io::file::{Access, rename_durably, write_atomically};
 use pyralog_kv::Options;
 use pyralog_primitives::block::{
     BLOCK_BYTES_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, receipts_root,
@@ -42,6 +43,8 @@ pub const CHUNK_COUNT_MAX: u32 = 65_536;
 const RETAINED_COUNT: usize = 2;
 /// Extension of the file with the hashes of a snapshot's chunks. It is written last.
 const HASHES_EXTENSION: &str = "hashes";
+/// Extension of that file after an interrupted write.
+const STAGED_EXTENSION: &str = "hashes.new";
 const DATA_EXTENSION: &str = "snapshot";
 /// Memory limit of the ledger that checks a restored store. It executes no block, so any network may pass.
 const CHECK_MEMORY_MAX: ByteCount = ByteCount::new(1 << 40);
@@ -138,15 +141,17 @@ impl SnapshotDir {
         let chunks = chunks.take_while(|chunk| !chunk.as_ref().is_ok_and(Vec::is_empty));
         let hashes = chunks.map(|chunk| Ok(*blake3::hash(&chunk?).as_bytes()));
         let hashes = hashes.collect::<io::Result<Vec<_>>>()?.concat();
-        let partial = self.0.join("partial");
-        fs::write(&partial, hashes)?;
-        fs::rename(partial, self.path(height, HASHES_EXTENSION))
+        write_atomically(
+            &self.path(height, HASHES_EXTENSION),
+            &hashes,
+            Access::Default,
+        )
     }
 
     fn delete_old(&self) -> io::Result<()> {
         let mut retained = self.heights(HASHES_EXTENSION);
         retained.truncate(RETAINED_COUNT);
-        for extension in [HASHES_EXTENSION, DATA_EXTENSION] {
+        for extension in [HASHES_EXTENSION, STAGED_EXTENSION, DATA_EXTENSION] {
             for height in self.heights(extension) {
                 if !retained.contains(&height) {
                     fs::remove_file(self.path(height, extension))?;
@@ -253,10 +258,7 @@ pub fn restore(
         let _ = fs::remove_dir_all(&staging);
         return Err(error);
     }
-    fs::rename(&staging, dir).map_err(disk)?;
-    File::open(dir.join(".."))
-        .and_then(|parent| parent.sync_all())
-        .map_err(disk)
+    rename_durably(&staging, dir).map_err(disk)
 }
 
 /// Reads the block of a snapshot, and checks all but its write set.

@@ -16,12 +16,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use borsh::BorshSerialize as _;
+use pyralog_io::file::sync_dir;
 use pyralog_io::lock::{LockError, LockFile};
 
 use super::error::OpenError;
 use super::index::{FramePosition, Index, Location, Record};
 use super::recovery::{AcknowledgedFile, Recovered, check_format, recover};
-use super::segment::{AlignedBuffer, Header, Owner, Segment, file_name, frame_bytes, sync_dir};
+use super::segment::{AlignedBuffer, Header, Owner, Segment, file_name, frame_bytes};
 use super::{GcMode, GroupState, LogDisk, Write};
 use crate::format::LogPosition;
 use crate::types::{Entry, GroupId, LogId};

@@ -11,12 +11,13 @@
 //! a frame header covers its offset and the hash of the segment header, so a frame is valid in one position only. The salt
 //! is random, so a client cannot put a valid frame header into a command.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_io::file::{Access, write_atomically};
 use pyralog_primitives::Hash;
 
 use super::error::OpenError;
@@ -32,8 +33,6 @@ const SALT_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 16;
 const FRAME_HEADER_BYTES: usize = 4 + 2 * CHECKSUM_BYTES;
 const HASH_CONTEXT: &str = "pyralog 2026-12-26 raft log segment v2";
-/// Name of a segment until its header is durable.
-const INCOMPLETE: &str = "segment.new";
 
 /// Member that the logs belong to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -100,15 +99,11 @@ pub(super) const fn frame_bytes(body_bytes: usize) -> u64 {
 
 /// Opens a file for direct IO, if its file system supports that. Most entries are never read again, so the page cache
 /// would only cost CPU time and evict rows.
-fn open_file(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
-    let file = options.read(true).write(true).mode(0o600).open(path)?;
+fn open_file(path: &Path) -> io::Result<File> {
+    let file = File::options().read(true).write(true).open(path)?;
     #[cfg(target_os = "linux")]
     let _ = rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::DIRECT);
     Ok(file)
-}
-
-pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
 }
 
 impl Segment {
@@ -121,15 +116,12 @@ impl Segment {
         getrandom::fill(&mut salt).map_err(io::Error::other)?;
         let encoded = borsh::to_vec(&(MAGIC, FORMAT, header, salt))?;
         let key = blake3::derive_key(HASH_CONTEXT, &encoded);
-        let mut buffer = AlignedBuffer::default();
-        let block = buffer.blocks(BLOCK_BYTES);
-        block[..HEADER_BYTES + key.len()].copy_from_slice(&[&encoded[..], &key].concat());
-        let (incomplete, path) = (dir.join(INCOMPLETE), dir.join(file_name(header.number)));
-        let file = open_file(&incomplete, OpenOptions::new().create(true).truncate(true))?;
-        file.write_all_at(block, 0)?;
-        file.sync_all()?;
-        fs::rename(&incomplete, &path)?;
-        sync_dir(dir)?;
+        let mut block = [&encoded[..], &key].concat();
+        block.resize(BLOCK_BYTES, 0);
+        let path = dir.join(file_name(header.number));
+        // After a crash, the next segment has the same number, so no leftover remains.
+        write_atomically(&path, &block, Access::Owner)?;
+        let file = open_file(&path)?;
         Ok(Self {
             header,
             path,
@@ -141,7 +133,7 @@ impl Segment {
     /// Opens a segment, and checks its header.
     pub(super) fn open(dir: &Path, number: u64, owner: Owner) -> Result<Self, OpenError> {
         let path = dir.join(file_name(number));
-        let file = open_file(&path, &mut OpenOptions::new()).map_err(OpenError::io(&path))?;
+        let file = open_file(&path).map_err(OpenError::io(&path))?;
         if file.metadata().map_err(OpenError::io(&path))?.len() < Self::START {
             return Err(OpenError::corrupt(&path, "the header is incomplete"));
         }

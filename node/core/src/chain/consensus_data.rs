@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
+use pyralog_io::file::{parent_dir, rename_durably, sync_dir};
 use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 use pyralog_safety::disk::{Disk, DiskError};
 use pyralog_safety::guard::{
@@ -186,15 +187,16 @@ fn open_signer(
 /// now on. Returns its new path.
 pub fn retire_guard(path: &Path) -> Result<PathBuf, ConsensusDataError> {
     let retired = path.with_extension(RETIRED_FILE_EXTENSION);
-    let dir = path.parent().unwrap_or(path);
+    let dir = parent_dir(path);
     let retire = || {
         if path.exists() {
-            fs::rename(path, &retired)?;
-        } else if !retired.exists() {
+            return rename_durably(path, &retired);
+        }
+        if !retired.exists() {
             fs::create_dir_all(dir)?;
             File::create(&retired)?;
         }
-        File::open(dir)?.sync_all()
+        sync_dir(dir)
     };
     match retire() {
         Ok(()) => Ok(retired),

@@ -1,20 +1,17 @@
 //! Implementation of the [`Disk`] trait with a file.
 
-use std::ffi::OsString;
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use pyralog_io::file::{
+    Access, create_dir_durably, parent_dir, remove_staged, sync_dir, write_atomically,
+};
 use pyralog_io::lock::{LockError, LockFile};
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
 
 use crate::disk::error::OpenError;
-
-/// Permissions of new files and directories: only the owner has access.
-const FILE_MODE: u32 = 0o600;
-const DIRECTORY_MODE: u32 = 0o700;
 
 /// A file that this process has locked. See the [crate].
 #[derive(Debug)]
@@ -30,23 +27,21 @@ impl FileDisk {
     /// Locks the file at this path for this process, whether it exists or not. Creates
     /// missing directories.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        let directory = parent_directory(path);
-        make_directory(directory)?;
+        let directory = parent_dir(path);
+        create_dir_durably(directory, Access::Owner)
+            .map_err(OpenError::io("creating", directory))?;
         let lock = take_lock(path)?;
-        let new = with_suffix(path, "new");
-        match fs::remove_file(&new) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(OpenError::io("removing", &new)(error));
-            }
-            _ => {}
-        }
-        let file = match private_open_options().append(true).open(path) {
+        remove_staged(path).map_err(OpenError::io(
+            "removing the unfinished replacement of",
+            path,
+        ))?;
+        let file = match open_for_append(path) {
             Ok(file) => Some(file),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(OpenError::io("opening", path)(error)),
         };
         // A killed process may have left a directory entry that is not durable.
-        sync_directory(directory).map_err(OpenError::io("syncing", directory))?;
+        sync_dir(directory).map_err(OpenError::io("syncing", directory))?;
         Ok(Self {
             path: path.to_owned(),
             file,
@@ -102,16 +97,8 @@ impl FileDisk {
     }
 
     fn replace_file(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let new = with_suffix(&self.path, "new");
-        let mut file = private_open_options()
-            .append(true)
-            .create_new(true)
-            .open(&new)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, &self.path)?;
-        sync_directory(parent_directory(&self.path))?;
-        self.file = Some(file);
+        write_atomically(&self.path, bytes, Access::Owner)?;
+        self.file = Some(open_for_append(&self.path)?);
         Ok(())
     }
 }
@@ -168,15 +155,12 @@ impl Disk for FileDisk {
     }
 }
 
-/// Returns the options for opening files: readable, and created for the owner alone.
-fn private_open_options() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.read(true).mode(FILE_MODE);
-    options
+fn open_for_append(path: &Path) -> io::Result<File> {
+    File::options().read(true).append(true).open(path)
 }
 
 fn take_lock(path: &Path) -> Result<LockFile, OpenError> {
-    let name = with_suffix(path, "lock");
+    let name = path.with_added_extension("lock");
     LockFile::acquire(&name).map_err(|error| match error {
         LockError::InUse(process) => OpenError::InUse {
             path: path.to_owned(),
@@ -184,37 +168,4 @@ fn take_lock(path: &Path) -> Result<LockFile, OpenError> {
         },
         LockError::Io { doing, source } => OpenError::io(doing, &name)(source),
     })
-}
-
-fn with_suffix(path: &Path, ending: &str) -> PathBuf {
-    let mut name = OsString::from(path);
-    name.push(".");
-    name.push(ending);
-    PathBuf::from(name)
-}
-
-fn parent_directory(path: &Path) -> &Path {
-    match path.parent() {
-        Some(directory) if directory != Path::new("") => directory,
-        _ => Path::new("."),
-    }
-}
-
-/// Creates a directory and its parents, durably.
-fn make_directory(directory: &Path) -> Result<(), OpenError> {
-    if directory.is_dir() {
-        return Ok(());
-    }
-    let above = parent_directory(directory);
-    make_directory(above)?;
-    match DirBuilder::new().mode(DIRECTORY_MODE).create(directory) {
-        // Another process has created it meanwhile.
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        made => made.map_err(OpenError::io("creating", directory))?,
-    }
-    sync_directory(above).map_err(OpenError::io("syncing", above))
-}
-
-fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
 }

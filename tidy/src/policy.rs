@@ -130,7 +130,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Cluster,
         &[Primitives, Io, Records, Types],
     ),
-    ("cluster/pgwire", Cluster, &[Types]),
+    ("cluster/pgwire", Cluster, &[Io, Types]),
     (
         "cluster/pyramid",
         Cluster,

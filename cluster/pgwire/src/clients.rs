@@ -1,82 +1,10 @@
-//! Open connections: their number, and the keys that cancel their statements.
+//! Open connections, and the keys that cancel their statements.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::interrupt::{Cause, Interrupt};
-
-/// Limited number of connections, in total and for each address.
-#[derive(Debug)]
-pub(crate) struct ConnectionLimit {
-    total_max: usize,
-    per_address_max: usize,
-    counts: Mutex<Counts>,
-}
-
-#[derive(Debug, Default)]
-struct Counts {
-    total: usize,
-    by_address: BTreeMap<IpAddr, usize>,
-}
-
-/// Counted connection, until it is dropped.
-#[derive(Debug)]
-pub(crate) struct Permit {
-    limit: Arc<ConnectionLimit>,
-    address: IpAddr,
-}
-
-impl ConnectionLimit {
-    pub(crate) fn new(total_max: usize, per_address_max: usize) -> Arc<Self> {
-        Arc::new(Self {
-            total_max,
-            per_address_max,
-            counts: Mutex::default(),
-        })
-    }
-
-    /// Counts a connection; `None` if there are too many.
-    pub(crate) fn acquire(self: &Arc<Self>, address: IpAddr) -> Option<Permit> {
-        let address = network(address);
-        let mut counts = lock(&self.counts);
-        let count = counts.by_address.get(&address).copied().unwrap_or(0);
-        if counts.total >= self.total_max || count >= self.per_address_max {
-            return None;
-        }
-        counts.total += 1;
-        counts.by_address.insert(address, count + 1);
-        Some(Permit {
-            limit: Arc::clone(self),
-            address,
-        })
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let mut counts = lock(&self.limit.counts);
-        counts.total -= 1;
-        if let Some(count) = counts.by_address.get_mut(&self.address) {
-            *count -= 1;
-            if *count == 0 {
-                counts.by_address.remove(&self.address);
-            }
-        }
-    }
-}
-
-/// Returns the address that is counted. A host usually has a whole /64 network of IPv6.
-fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => {
-            let bits = address.to_bits() & !u128::from(u64::MAX);
-            IpAddr::V6(bits.into())
-        }
-        address @ IpAddr::V4(_) => address,
-    }
-}
 
 /// Interrupts of all connections, by the process ids that clients know.
 #[derive(Debug, Default)]
@@ -160,20 +88,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn limit_counts_by_address_and_in_total() {
-        let limit = ConnectionLimit::new(3, 2);
-        let acquire = |address: &str| limit.acquire(address.parse().unwrap());
-        let first = acquire("2001:db8::1").unwrap();
-        let _second = acquire("2001:db8::2").unwrap();
-        assert!(acquire("2001:db8::3").is_none());
-        let _third = acquire("::ffff:10.0.0.1").unwrap();
-        assert!(acquire("10.0.0.2").is_none());
-        drop(first);
-        assert!(acquire("10.0.0.1").is_some());
-        assert_eq!(lock(&limit.counts).total, 2);
-    }
 
     #[test]
     fn cancel_needs_the_secret() {

@@ -1,19 +1,18 @@
 //! Accepts connections and ends them.
 
 use std::future::Future;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pgwire::messages::PgWireBackendMessage;
-use rustix::net::sockopt;
+use pyralog_io::listener::{ConnectionLimit, accept, configure_socket};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::clients::{ConnectionLimit, Registration, Registry};
+use crate::clients::{Registration, Registry};
 use crate::connection::Connection;
 use crate::error::SqlError;
 use crate::session::{Backend, Login};
@@ -24,15 +23,13 @@ use crate::stream::{Failure, MessageStream};
 /// Silence after which the system checks whether a client still exists. Too low: traffic. Too
 /// high: a client that lost power keeps its locks.
 const KEEPALIVE_IDLE: Duration = Duration::from_mins(1);
-/// Pause after `accept` failed, usually because too many files are open.
-const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// State that all connections share.
 pub(crate) struct Server<B> {
     pub(crate) backend: B,
     pub(crate) settings: Settings,
     pub(crate) registry: Arc<Registry>,
-    sessions: Arc<ConnectionLimit>,
+    sessions: ConnectionLimit,
     /// Whether sessions end as soon as they are idle.
     is_draining: watch::Sender<bool>,
 }
@@ -64,24 +61,19 @@ pub async fn serve<B: Backend>(
     let mut tasks = JoinSet::new();
     let mut stop = std::pin::pin!(stop);
     loop {
-        let accepted = tokio::select! {
+        let (socket, address) = tokio::select! {
             () = &mut stop => break,
             Some(result) = tasks.join_next() => {
                 log_panic(result);
                 continue;
             }
-            accepted = listener.accept() => accepted,
+            accepted = accept(&listener) => accepted,
         };
         // Registered here, so that a connection cannot miss the end of the server.
-        let registered = accepted.and_then(|(socket, address)| {
-            let registration = server.registry.register().map_err(io::Error::other)?;
-            Ok((socket, address, registration))
-        });
-        let (socket, address, registration) = match registered {
-            Ok(registered) => registered,
+        let registration = match server.registry.register() {
+            Ok(registration) => registration,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_RETRY_INTERVAL).await;
                 continue;
             }
         };
@@ -128,11 +120,7 @@ async fn serve_client<B: Backend>(
     address: SocketAddr,
     registration: Registration,
 ) {
-    let configured = socket
-        .set_nodelay(true)
-        .and_then(|()| Ok(sockopt::set_socket_keepalive(&socket, true)?))
-        .and_then(|()| Ok(sockopt::set_tcp_keepidle(&socket, KEEPALIVE_IDLE)?));
-    if let Err(error) = configured {
+    if let Err(error) = configure_socket(&socket, KEEPALIVE_IDLE) {
         tracing::debug!(%address, %error, "cannot configure a socket");
         return;
     }

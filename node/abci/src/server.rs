@@ -1,8 +1,8 @@
 //! ABCI server: reads the requests of all connections into one queue.
 
 use std::io;
-use std::time::Duration;
 
+use pyralog_io::listener::accept;
 use tendermint_abci::Application;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -15,8 +15,6 @@ use crate::text_fields;
 
 /// Maximum number of connections. `CometBFT` opens four; those of a killed process close at once.
 const CONNECTION_COUNT_MAX: usize = 16;
-/// Pause after a failed accept, which usually means too many open files.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Request that waits for its response. Dropping it closes its connection, which stops `CometBFT`.
 #[derive(Debug)]
@@ -38,15 +36,9 @@ pub async fn serve(listener: TcpListener, requests: mpsc::Sender<PendingRequest>
                     tracing::warn!(%error, "ABCI connection failed");
                 }
             }
-            accepted = listener.accept(), if connections.len() < CONNECTION_COUNT_MAX => match accepted {
-                Ok((stream, _)) => {
-                    connections.spawn(serve_connection(stream, requests.clone()));
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept an ABCI connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            },
+            (stream, _) = accept(&listener), if connections.len() < CONNECTION_COUNT_MAX => {
+                connections.spawn(serve_connection(stream, requests.clone()));
+            }
         }
     }
 }

@@ -10,9 +10,8 @@ use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
 use pyralog_consensus::Tick;
+use pyralog_io::listener::client_prefix;
 use pyralog_primitives::DurationMs;
-
-use crate::addresses::client_prefix;
 
 /// Cost of requests that are not in the table: a read of one row.
 const DEFAULT_PRICE: u32 = 1;

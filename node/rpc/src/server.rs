@@ -30,17 +30,17 @@ use jsonrpsee::{MethodResponse, RpcModule};
 use pyralog_api::{PyralogServer, RpcError, RpcErrorKind, openapi_document, openrpc_document};
 use pyralog_chain::mempool::Source;
 use pyralog_core::chain::Clock;
+use pyralog_io::listener::{ConnectionLimit, Permit, Reservation, accept};
 use pyralog_primitives::ByteCount;
 use pyralog_telemetry::metrics::GaugeGuard;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower::Service;
 
 use self::flow_control::register_queue_method;
 pub(crate) use self::flow_control::{FlowControl, InFlight};
 use self::stream::{Stream, WRITE_INTERVAL, WriteLimits};
-use crate::addresses::AddressBudgets;
+use crate::addresses::address_limit;
 use crate::context::RpcContext;
 use crate::cors::{CorsDecision, CorsPolicy, add_cors_headers, is_same_origin};
 use crate::gateway::{self, Translation};
@@ -74,8 +74,6 @@ const PONG_TIMEOUT: Duration = Duration::from_millis(WAIT_MAX.get() + 30_000);
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Timeout for reporting to a client that it has too many connections.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause after a failed accept, which usually means too many open files.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// A running server.
 pub struct Server {
@@ -96,8 +94,7 @@ impl Server {
 
 /// Permits of one connection, released when it ends.
 pub(crate) struct ConnectionPermit {
-    _permit: OwnedSemaphorePermit,
-    _of_address: OwnedSemaphorePermit,
+    _permit: Permit,
     _open: GaugeGuard,
 }
 
@@ -130,9 +127,7 @@ struct ServerState {
     config: ServerConfig,
     middleware: Arc<MiddlewareState>,
     origins: CorsPolicy,
-    connection_permits: Arc<Semaphore>,
-    /// Connection limits per address.
-    addresses: AddressBudgets,
+    connections: ConnectionLimit,
     /// `None` if client puzzles are disabled.
     puzzles: Option<Arc<PuzzleGate>>,
     sources: AtomicU64,
@@ -171,15 +166,17 @@ pub fn serve(
             settings.cors_origins.clone(),
             context.genesis.is_development(),
         ),
-        connection_permits: Arc::new(Semaphore::new(settings.connection_count_max)),
-        addresses: AddressBudgets::new(settings, settings.connections_per_address_max),
+        connections: ConnectionLimit::new(
+            settings.connection_count_max,
+            address_limit(settings, settings.connections_per_address_max),
+        ),
         puzzles,
         sources: AtomicU64::new(1),
         methods: served,
         stop,
         context,
     };
-    let accepting = tokio::spawn(accept(listener, console, Arc::new(shared)));
+    let accepting = tokio::spawn(accept_connections(listener, console, Arc::new(shared)));
     Server { handle, accepting }
 }
 
@@ -220,35 +217,30 @@ fn config(context: &RpcContext) -> ServerConfig {
         .build()
 }
 
-async fn accept(listener: TcpListener, console: Option<WebConsole>, shared: Arc<ServerState>) {
+async fn accept_connections(
+    listener: TcpListener,
+    console: Option<WebConsole>,
+    shared: Arc<ServerState>,
+) {
     let accept_console = async || match &console {
-        Some(console) => (console.listener.accept().await, Some(console.files.clone())),
+        Some(console) => (accept(&console.listener).await, Some(console.files.clone())),
         None => std::future::pending().await,
     };
-    loop {
-        // Connections beyond the limit wait in the backlog of the system, which rejects
-        // further ones.
-        let room = Arc::clone(&shared.connection_permits).acquire_owned();
-        let accepted = tokio::select! {
-            () = shared.stop.clone().shutdown() => return,
-            accepted = async {
-                let permit = room.await;
-                tokio::select! {
-                    accepted = listener.accept() => (permit, accepted, None),
-                    (accepted, files) = accept_console() => (permit, accepted, files),
-                }
-            } => accepted,
-        };
-        match accepted {
-            (Ok(permit), Ok((stream, address)), files) => {
-                start_connection(stream, address, permit, files, &shared);
-            }
-            (_, Err(error), _) => {
-                tracing::warn!(%error, "cannot accept an RPC connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
-            (Err(_), ..) => return,
+    let accepting = async {
+        loop {
+            // Connections beyond the limit wait in the backlog of the system, which rejects
+            // further ones.
+            let reservation = shared.connections.reserve().await;
+            let ((stream, address), files) = tokio::select! {
+                accepted = accept(&listener) => (accepted, None),
+                accepted = accept_console() => accepted,
+            };
+            start_connection(stream, address, reservation, files, &shared);
         }
+    };
+    tokio::select! {
+        () = shared.stop.clone().shutdown() => {}
+        () = accepting => {}
     }
 }
 
@@ -256,30 +248,30 @@ async fn accept(listener: TcpListener, console: Option<WebConsole>, shared: Arc<
 fn start_connection(
     stream: TcpStream,
     address: SocketAddr,
-    permit: OwnedSemaphorePermit,
+    reservation: Reservation,
     console: Option<WebAssets>,
     shared: &Arc<ServerState>,
 ) {
     let metrics = &shared.context.metrics.rpc;
-    let of_address = shared.addresses.get(address.ip()).try_acquire_owned();
-    let Ok(of_address) = of_address else {
-        metrics.count_shed("connections");
-        // If the free budget is exhausted, close the socket without a response.
-        let gate = shared.puzzles.as_deref();
-        if gate.is_none_or(PuzzleGate::try_charge_rejection) {
-            tokio::spawn(reject_connection(stream, permit));
+    let permit = match shared.connections.assign(reservation, address.ip()) {
+        Ok(permit) => ConnectionPermit {
+            _permit: permit,
+            _open: metrics.track_connection(),
+        },
+        Err(reservation) => {
+            metrics.count_shed("connections");
+            // If the free budget is exhausted, close the socket without a response.
+            let gate = shared.puzzles.as_deref();
+            if gate.is_none_or(PuzzleGate::try_charge_rejection) {
+                tokio::spawn(reject_connection(stream, reservation));
+            }
+            return;
         }
-        return;
-    };
-    let connection_permit = ConnectionPermit {
-        _permit: permit,
-        _of_address: of_address,
-        _open: metrics.track_connection(),
     };
     tokio::spawn(serve_connection(
         stream,
         address,
-        connection_permit,
+        permit,
         console,
         Arc::clone(shared),
     ));
@@ -287,7 +279,7 @@ fn start_connection(
 
 /// Reports to a client that its address has too many connections, and closes the
 /// connection.
-async fn reject_connection(mut stream: TcpStream, _permit: OwnedSemaphorePermit) {
+async fn reject_connection(mut stream: TcpStream, _reservation: Reservation) {
     let message = "connection limit of your address reached (rpc.connections_per_address_max); \
                    close some connections, or reuse them for more requests";
     let failure = RpcError::transient(RpcErrorKind::LimitExceeded, "too_many_connections", message);

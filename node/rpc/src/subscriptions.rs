@@ -13,6 +13,7 @@ use jsonrpsee::{Extensions, PendingSubscriptionSink, SubscriptionSink};
 use pyralog_api::{BlockItem, Cursor, EventFilter, EventItem, EventRecord, RpcError, RpcErrorKind};
 use pyralog_config::RpcSettings;
 use pyralog_core::chain::{ChainHead, Clock};
+use pyralog_io::listener::AddressBudgets;
 use pyralog_kv::ReadError;
 use pyralog_primitives::receipt::{Event, Outcome, Receipt};
 use pyralog_primitives::{BlockCount, Height};
@@ -22,7 +23,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
-use crate::addresses::AddressBudgets;
+use crate::addresses::address_limit;
 use crate::context::RpcContext;
 use crate::errors::read_error;
 use crate::middleware::client_address;
@@ -66,7 +67,7 @@ impl SubscriptionBudget {
         let total = settings.subscription_total_max;
         Self {
             free: Arc::new(Semaphore::new(total)),
-            addresses: AddressBudgets::new(settings, total.div_ceil(ADDRESS_SHARES)),
+            addresses: AddressBudgets::new(address_limit(settings, total.div_ceil(ADDRESS_SHARES))),
             stored_heights: RateLimiter::new(settings.rate_limit),
             clock: Clock::start(),
         }

@@ -21,10 +21,11 @@ use std::time::Duration;
 
 use pyralog_api::{RpcError, RpcErrorKind};
 use pyralog_config::RpcSettings;
+use pyralog_io::listener::AddressBudgets;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::addresses::AddressBudgets;
+use crate::addresses::address_limit;
 
 /// Methods whose responses may be as long as `rpc.response_bytes_max`. Others may
 /// exceed [`COUNTED_BYTES_MIN`] too, and are counted once they are built.
@@ -75,7 +76,7 @@ impl UnsentBudget {
         let of_address = (total.get() / ADDRESS_SHARES).max(response_bytes_max.get());
         let total = count(total.get());
         Self {
-            addresses: AddressBudgets::new(settings, count(of_address)),
+            addresses: AddressBudgets::new(address_limit(settings, count(of_address))),
             free: Arc::new(Semaphore::new(total.min(Semaphore::MAX_PERMITS))),
             response_bytes_max: u32::try_from(response_bytes_max.get()).unwrap_or(u32::MAX),
             reserve_timeout: RESERVE_TIMEOUT,
@@ -189,7 +190,7 @@ mod tests {
         let mut settings = Layers::new().load().unwrap().into_settings().rpc;
         settings.connections_per_address_max = 0;
         UnsentBudget {
-            addresses: AddressBudgets::new(&settings, 0),
+            addresses: AddressBudgets::new(address_limit(&settings, 0)),
             ..budget_for(2)
         }
     }

@@ -1,4 +1,5 @@
 //! Access to files and sockets that all parts of Pyralog share.
 
 pub mod file;
+pub mod listener;
 pub mod lock;

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use pyralog_io::listener::configure_socket;
 use pyralog_primitives::codec::Canonical as _;
 use rustix::net::sockopt;
 use tokio::io::{AsyncWriteExt as _, BufWriter};
@@ -89,9 +90,7 @@ async fn connect(tls: &Tls, peer: &Peer) -> io::Result<TlsStream<TcpStream>> {
 
 /// Makes the system notice a member that has lost its power.
 pub(super) fn configure(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, ACKNOWLEDGEMENT_TIMEOUT)?;
+    configure_socket(stream, ACKNOWLEDGEMENT_TIMEOUT)?;
     sockopt::set_tcp_keepintvl(stream, ACKNOWLEDGEMENT_TIMEOUT)?;
     let milliseconds = u32::try_from(ACKNOWLEDGEMENT_TIMEOUT.as_millis());
     let milliseconds = milliseconds.expect("a few seconds");

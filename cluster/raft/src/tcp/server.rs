@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use pyralog_io::listener::{accept, client_prefix};
 use pyralog_primitives::codec::Canonical as _;
 use tokio::io::{AsyncWriteExt as _, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
@@ -42,8 +43,6 @@ const GUEST_MESSAGE_BYTES_MAX: usize = SERVICE_BYTES_MAX + 16;
 /// Time after which an idle connection of such a peer is closed. Too low: slow guests fail. Too high:
 /// unauthenticated peers keep connections.
 const GUEST_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time to wait if the system allows no more connections. Too low: CPU time. Too high: delay.
-const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Connection whose peer has not authenticated as a member so far.
 struct Unauthenticated {
@@ -56,12 +55,10 @@ struct Unauthenticated {
 pub(super) fn select_victim(ips: impl Iterator<Item = IpAddr>) -> Option<usize> {
     let mut peers = BTreeMap::new();
     for (position, ip) in ips.enumerate() {
-        // A single host often has all addresses of a /64 network.
-        let ip = match ip.to_canonical() {
-            IpAddr::V6(ip) => IpAddr::V6((ip.to_bits() >> 64 << 64).into()),
-            ip @ IpAddr::V4(_) => ip,
-        };
-        peers.entry(ip).or_insert((0, Reverse(position))).0 += 1;
+        peers
+            .entry(client_prefix(ip))
+            .or_insert((0, Reverse(position)))
+            .0 += 1;
     }
     peers.into_values().max().map(|(_, Reverse(oldest))| oldest)
 }
@@ -77,10 +74,7 @@ impl TcpNetwork {
                 connections.join_next().await;
             }
             while connections.try_join_next().is_some() {}
-            let Ok((stream, address)) = listener.accept().await else {
-                sleep(ACCEPT_RETRY_INTERVAL).await;
-                continue;
-            };
+            let (stream, address) = accept(&listener).await;
             let (network, host) = (self.clone(), host.clone());
             unauthenticated
                 .retain(|peer| !peer.task.is_finished() && !peer.is_member.load(Ordering::Relaxed));

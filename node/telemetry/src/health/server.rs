@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::future::{Future, ready};
-use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +11,12 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use pyralog_io::listener::accept;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::HealthReport;
 use super::pages::Pages;
@@ -43,10 +43,6 @@ pub const CONNECTION_AGE_MAX: Duration = Duration::from_mins(1);
 /// Time to finish a response when its connection must close. Too low: the last scrape of
 /// a stopping node is truncated. Too high: slow readers delay the shutdown.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Pause after a failed accept. Too low: a process without file descriptors spends its
-/// time retrying. Too high: the server stays unreachable longer than the error lasts.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Connection limits; tests use others.
 #[derive(Clone, Copy, Debug)]
@@ -96,29 +92,14 @@ pub(super) async fn serve_with_limits(
         tokio::select! {
             () = &mut stop => break,
             Some(_) = connections.join_next() => {}
-            accepted = listener.accept(), if has_capacity => match accepted {
-                Ok((stream, _)) => {
-                    connections.spawn(serve_connection(limits, stream, Arc::clone(&pages), stopped.clone()));
-                }
-                Err(error) => pause_after(&error).await,
-            },
+            (stream, _) = accept(&listener), if has_capacity => {
+                connections.spawn(serve_connection(limits, stream, Arc::clone(&pages), stopped.clone()));
+            }
         }
     }
     drop(listener);
     drop(running);
     while connections.join_next().await.is_some() {}
-}
-
-/// Pauses after a failed accept, unless the client closed the connection itself. Other
-/// errors (no file descriptors, no memory) are local, and an immediate retry would fail
-/// too.
-async fn pause_after(error: &io::Error) {
-    use io::ErrorKind::{ConnectionAborted, ConnectionReset};
-    if matches!(error.kind(), ConnectionAborted | ConnectionReset) {
-        return;
-    }
-    warn!(%error, "cannot accept connections for health and metrics; raise the limit of open files");
-    sleep(ACCEPT_PAUSE).await;
 }
 
 /// Serves one connection until it ends, exceeds its age limit, or the server stops.

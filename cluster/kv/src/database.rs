@@ -182,7 +182,8 @@ impl<M: DatabaseMetadata> Database<M> {
         }
         Ok(Self::new(
             engine,
-            (layout, options),
+            layout,
+            options,
             Some(acknowledged),
             metadata,
         ))
@@ -193,7 +194,7 @@ impl<M: DatabaseMetadata> Database<M> {
         let engine = Engine::in_memory(M::KIND.families, &SharedOptions::of(&options))
             .map_err(|error| crate::engine::unreadable(Family::META, &error))?;
         let layout = Layout::new(Path::new("(memory)"), M::KIND);
-        Ok(Self::new(engine, (layout, options), None, initial))
+        Ok(Self::new(engine, layout, options, None, initial))
     }
 
     /// Reports whether a directory contains a database of this kind, without opening it.
@@ -208,7 +209,8 @@ impl<M: DatabaseMetadata> Database<M> {
 
     fn new(
         engine: Engine,
-        (layout, options): (Layout, Options),
+        layout: Layout,
+        options: Options,
         acknowledged: Option<AcknowledgedFile>,
         metadata: M,
     ) -> Self {

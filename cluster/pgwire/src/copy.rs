@@ -96,7 +96,8 @@ mod tests {
     /// Reads data that arrives in pieces of a length.
     fn read(format: &CopyFormat, data: &[u8], length: usize) -> Result<Vec<Vec<Datum>>, SqlError> {
         let mut reader = CopyReader::new(
-            ("t".to_owned(), columns()),
+            "t".to_owned(),
+            columns(),
             format.clone(),
             TimeZone::UTC,
             100,

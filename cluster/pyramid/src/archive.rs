@@ -170,7 +170,7 @@ impl Pyramid {
             let _guard = self.lock_archive();
             let step = shared.collect_versions(id, &start, before)?;
             for (schema, content) in step.files {
-                shared.archive_file((id, schema), (location, run), &content, is_canceled)?;
+                shared.archive_file(id, schema, location, run, &content, is_canceled)?;
                 count += content.rows.len() as u64;
             }
             next = step.next;
@@ -230,8 +230,10 @@ impl Shared {
     /// Uploads versions as a file, and replaces them by stubs.
     fn archive_file(
         &self,
-        (partition, schema_record): (PartitionId, LeafIndex),
-        (location, run): (&Location, u64),
+        partition: PartitionId,
+        schema_record: LeafIndex,
+        location: &Location,
+        run: u64,
         content: &FileContent,
         is_canceled: &mut dyn FnMut() -> bool,
     ) -> Result<(), ArchivingError> {

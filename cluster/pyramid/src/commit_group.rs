@@ -798,7 +798,8 @@ impl<'a> StoredRow<'a> {
     pub(crate) fn to_content(self, schema: &HashedSchema) -> RecordContent<'a> {
         RecordContent {
             head: RecordHead::new(
-                (self.operation, self.ends_transaction),
+                self.operation,
+                self.ends_transaction,
                 schema.hash,
                 self.transaction,
                 self.time,

@@ -21,7 +21,7 @@ use crate::rows::{
     Current, Deleted, History, HistoryKey, Log, LogKey, PartitionKey, RowHead, StoredRow,
     ValueBytes,
 };
-use crate::snapshot::{KeyedRow, PartitionSnapshot, encode};
+use crate::snapshot::{KeyedRow, PartitionSnapshot, ScanRange, encode};
 use crate::storage::to_sql_row;
 
 /// Number of transactions whose ends a scan remembers. Too low: it searches the end of a large
@@ -341,12 +341,8 @@ impl SqlHistory for PartitionSnapshot {
         version: LeafCount,
         visit: &mut dyn FnMut(&[u8], Option<SqlRow<'_>>) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
-        let ends = (
-            range.start.as_slice(),
-            range.end.as_slice(),
-            range.direction,
-        );
-        let scanned = self.scan_earlier(ends, version, |key, row| visit(key, row.map(to_sql_row)));
+        let range = ScanRange::of(range);
+        let scanned = self.scan_earlier(range, version, |key, row| visit(key, row.map(to_sql_row)));
         scanned.map_err(StorageError::new)
     }
 

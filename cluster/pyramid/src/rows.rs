@@ -81,12 +81,13 @@ macro_rules! split {
     }};
 }
 
-fn end<T>((value, rest): (T, &[u8])) -> Result<T, RowError> {
-    if rest.is_empty() {
-        Ok(value)
-    } else {
-        Err(RowError::Length)
-    }
+/// Reads a number that is the whole rest of a row.
+macro_rules! last {
+    ($number:ty, $row:expr) => {
+        <[u8; size_of::<$number>()]>::try_from($row)
+            .map(<$number>::from_be_bytes)
+            .or(Err(RowError::Length))
+    };
 }
 
 impl RowKey<'_> for PartitionId {
@@ -95,7 +96,7 @@ impl RowKey<'_> for PartitionId {
     }
 
     fn read(row: &[u8]) -> Result<Self, RowError> {
-        end(split!(u32, row)).map(Self::new)
+        last!(u32, row).map(Self::new)
     }
 }
 
@@ -318,7 +319,7 @@ impl RowKey<'_> for LogKey {
 
     fn read(row: &[u8]) -> Result<Self, RowError> {
         let (partition, rest) = split!(u32, row);
-        let index = end(split!(u64, rest))?;
+        let index = last!(u64, rest)?;
         Ok(Self {
             partition: PartitionId::new(partition),
             index: LeafIndex::new(index),
@@ -377,7 +378,7 @@ impl RowKey<'_> for NodeKey {
         Ok(Self {
             partition: PartitionId::new(partition),
             level,
-            index: end(split!(u64, rest))?,
+            index: last!(u64, rest)?,
         })
     }
 }
@@ -427,7 +428,7 @@ impl RowKey<'_> for SessionKey {
         let (partition, rest) = split!(u32, row);
         Ok(Self {
             partition: PartitionId::new(partition),
-            session: SessionId::new(end(split!(u64, rest))?),
+            session: SessionId::new(last!(u64, rest)?),
         })
     }
 }
@@ -470,7 +471,7 @@ impl RowValue<'_> for SessionState {
         let outcome = if rest.is_empty() {
             CommandOutcome::Rejected
         } else {
-            CommandOutcome::Applied(LeafCount::new(end(split!(u64, rest))?))
+            CommandOutcome::Applied(LeafCount::new(last!(u64, rest)?))
         };
         Ok(Self {
             number,
@@ -524,7 +525,7 @@ impl IndexTarget {
         let (kind, rest) = value.split_first().ok_or(RowError::Length)?;
         let columns = match *kind {
             SUFFIX => {
-                let length = usize::from(end(split!(u16, rest))?);
+                let length = usize::from(last!(u16, rest)?);
                 let start = entry.len().checked_sub(length).ok_or(RowError::Length)?;
                 &entry[start..]
             }

@@ -14,7 +14,7 @@ use pyralog_kv::{
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, Schema};
 use pyralog_types::command::{ErasedContent, ReadVersion};
-use pyralog_types::storage::Direction;
+use pyralog_types::storage::{Direction, KeyRange};
 
 use crate::archive::ArchiveState;
 use crate::erasure::ColumnEffect;
@@ -87,8 +87,37 @@ pub struct ErasedRecords {
     pub with_columns: Vec<LeafIndex>,
 }
 
-/// First key of a range, the key after its last one, and the order in which to read.
-type Ends<'a> = (&'a [u8], &'a [u8], Direction);
+/// Range of keys to scan.
+#[derive(Clone, Copy)]
+pub(crate) struct ScanRange<'a> {
+    start: &'a [u8],
+    /// Key after the last one.
+    end: &'a [u8],
+    direction: Direction,
+}
+
+impl<'a> ScanRange<'a> {
+    pub(crate) fn of(range: &'a KeyRange) -> Self {
+        Self {
+            start: range.start.as_slice(),
+            end: range.end.as_slice(),
+            direction: range.direction,
+        }
+    }
+
+    fn forward(start: &'a [u8], end: &'a [u8]) -> Self {
+        let direction = Direction::Forward;
+        Self {
+            start,
+            end,
+            direction,
+        }
+    }
+
+    fn contains(self, key: &[u8]) -> bool {
+        (self.start..self.end).contains(&key)
+    }
+}
 
 /// Key with its row at an earlier version.
 struct EarlierRow {
@@ -344,8 +373,7 @@ impl PartitionSnapshot {
         kind: ScanKind,
         mut visit: impl FnMut(&[u8], StoredRow<'_>) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        let ends = (start, end, Direction::Forward);
-        self.scan_current(ends, kind, |key, value| {
+        self.scan_current(ScanRange::forward(start, end), kind, |key, value| {
             Ok(visit(key, StoredRow::read(value)?))
         })
     }
@@ -358,8 +386,8 @@ impl PartitionSnapshot {
         end: &[u8],
         mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        let ends = (start, end, Direction::Forward);
-        self.scan_current(ends, ScanKind::Cached, |key, value| {
+        let range = ScanRange::forward(start, end);
+        self.scan_current(range, ScanKind::Cached, |key, value| {
             Ok(visit(key, &IndexTarget::decode(key, value)?))
         })
     }
@@ -367,25 +395,25 @@ impl PartitionSnapshot {
     /// Passes the rows and index entries in a range to `visit`, until it breaks.
     pub(crate) fn scan_current(
         &self,
-        (start, end, direction): Ends<'_>,
+        range: ScanRange<'_>,
         kind: ScanKind,
         mut visit: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, RowError>,
     ) -> Result<(), ReadError> {
         let reader = self.reader();
-        let mut cursor = reader.scan::<Current>(&encode(&self.partition_key(start)), kind);
-        if direction == Direction::Backward {
-            cursor.seek_before(&encode(&self.partition_key(end)));
+        let mut cursor = reader.scan::<Current>(&encode(&self.partition_key(range.start)), kind);
+        if range.direction == Direction::Backward {
+            cursor.seek_before(&encode(&self.partition_key(range.end)));
         }
         loop {
             let flow = cursor.row::<Current, _>(|found, value| {
-                let is_inside = found.partition == self.id && found.key >= start && found.key < end;
+                let is_inside = found.partition == self.id && range.contains(found.key);
                 if !is_inside {
                     return Ok(ControlFlow::Break(()));
                 }
                 visit(found.key, value.0)
             })?;
             match flow {
-                Some(ControlFlow::Continue(())) if direction == Direction::Backward => {
+                Some(ControlFlow::Continue(())) if range.direction == Direction::Backward => {
                     cursor.previous();
                 }
                 Some(ControlFlow::Continue(())) => cursor.next(),
@@ -402,8 +430,8 @@ impl PartitionSnapshot {
         version: LeafCount,
         mut visit: impl FnMut(&[u8], StoredRow<'_>) -> ControlFlow<()>,
     ) -> Result<(), SnapshotError> {
-        let ends = (start, end, Direction::Forward);
-        self.scan_earlier(ends, version, |key, row| match row {
+        let range = ScanRange::forward(start, end);
+        self.scan_earlier(range, version, |key, row| match row {
             Some(row) => visit(key, row),
             None => ControlFlow::Continue(()),
         })
@@ -413,45 +441,44 @@ impl PartitionSnapshot {
     /// breaks. Keys that had no row then are passed too, so that `visit` can count the work.
     pub(crate) fn scan_earlier(
         &self,
-        ends: Ends<'_>,
+        range: ScanRange<'_>,
         version: LeafCount,
         mut visit: impl FnMut(&[u8], Option<StoredRow<'_>>) -> ControlFlow<()>,
     ) -> Result<(), SnapshotError> {
         self.check_version(version)?;
-        let (start, end, direction) = ends;
         let reader = self.reader();
-        let from = encode(&self.partition_key(start));
+        let from = encode(&self.partition_key(range.start));
         let mut current = reader.scan::<Current>(&from, ScanKind::Cached);
         let mut history = reader.scan::<History>(&from, ScanKind::Cached);
-        if direction == Direction::Backward {
-            let end = encode(&self.partition_key(end));
+        if range.direction == Direction::Backward {
+            let end = encode(&self.partition_key(range.end));
             current.seek_before(&end);
             history.seek_before(&end);
         }
-        let mut now = self.current_entry(&current, ends, version)?;
-        let mut replaced = self.replaced_entry(&mut history, ends, version)?;
+        let mut now = self.current_entry(&current, range, version)?;
+        let mut replaced = self.replaced_entry(&mut history, range, version)?;
         loop {
             let order = match (&now, &replaced) {
                 (None, None) => return Ok(()),
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
-                (Some(now), Some(replaced)) if direction == Direction::Forward => {
+                (Some(now), Some(replaced)) if range.direction == Direction::Forward => {
                     now.key.cmp(&replaced.key)
                 }
                 (Some(now), Some(replaced)) => replaced.key.cmp(&now.key),
             };
             let mut entry = None;
             if order.is_le() {
-                match direction {
+                match range.direction {
                     Direction::Forward => current.next(),
                     Direction::Backward => current.previous(),
                 }
-                let next = self.current_entry(&current, ends, version)?;
+                let next = self.current_entry(&current, range, version)?;
                 entry = std::mem::replace(&mut now, next);
             }
             // If the row was replaced since, the current version of it does not count.
             if order.is_ge() {
-                let next = self.replaced_entry(&mut history, ends, version)?;
+                let next = self.replaced_entry(&mut history, range, version)?;
                 entry = std::mem::replace(&mut replaced, next);
             }
             if let Some(entry) = entry
@@ -465,11 +492,11 @@ impl PartitionSnapshot {
     fn current_entry(
         &self,
         cursor: &Cursor<'_>,
-        (start, end, _): Ends<'_>,
+        range: ScanRange<'_>,
         version: LeafCount,
     ) -> Result<Option<EarlierRow>, ReadError> {
         let entry = cursor.row::<Current, _>(|found, value| {
-            let is_inside = found.partition == self.id && found.key >= start && found.key < end;
+            let is_inside = found.partition == self.id && range.contains(found.key);
             let entry = is_inside.then(|| EarlierRow::read(found.key, value, version));
             entry.transpose()
         })?;
@@ -481,10 +508,10 @@ impl PartitionSnapshot {
     fn replaced_entry(
         &self,
         cursor: &mut Cursor<'_>,
-        (start, end, direction): Ends<'_>,
+        range: ScanRange<'_>,
         version: LeafCount,
     ) -> Result<Option<EarlierRow>, ReadError> {
-        let is_forward = direction == Direction::Forward;
+        let is_forward = range.direction == Direction::Forward;
         loop {
             let found = cursor.row::<History, _>(|found, _| {
                 let is_ours = found.partition == self.id;
@@ -508,15 +535,15 @@ impl PartitionSnapshot {
                 }
             };
             let is_beyond = if is_forward {
-                key.as_slice() >= end
+                key.as_slice() >= range.end
             } else {
-                key.as_slice() < start
+                key.as_slice() < range.start
             };
             if is_beyond {
                 return Ok(None);
             }
             // A scan that resumes begins between the versions of the last row.
-            if key.as_slice() < start {
+            if key.as_slice() < range.start {
                 leave_row(cursor);
                 continue;
             }

@@ -10,7 +10,7 @@ use pyralog_types::storage::{History, KeyRange, Storage, StorageError, StoredRow
 use tokio::task::block_in_place;
 
 use crate::rows::{Current, IndexTarget, StoredRow, ValueBytes};
-use crate::snapshot::PartitionSnapshot;
+use crate::snapshot::{PartitionSnapshot, ScanRange};
 
 impl Storage for PartitionSnapshot {
     fn get_row(&self, key: &[u8], visit: &mut dyn FnMut(SqlRow<'_>)) -> Result<(), StorageError> {
@@ -45,12 +45,7 @@ impl Storage for PartitionSnapshot {
         if let Some(key) = range.single_key() {
             return self.get_entry(key, &mut |row| _ = visit(key, row));
         }
-        let ends = (
-            range.start.as_slice(),
-            range.end.as_slice(),
-            range.direction,
-        );
-        let scanned = self.scan_current(ends, ScanKind::Cached, |key, value| {
+        let scanned = self.scan_current(ScanRange::of(range), ScanKind::Cached, |key, value| {
             Ok(visit(key, &IndexTarget::decode(key, value)?))
         });
         scanned.map_err(StorageError::new)
@@ -91,12 +86,7 @@ impl PartitionSnapshot {
         range: &KeyRange,
         visit: &mut dyn FnMut(&[u8], SqlRow<'_>) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
-        let ends = (
-            range.start.as_slice(),
-            range.end.as_slice(),
-            range.direction,
-        );
-        let scanned = self.scan_current(ends, kind, |key, value| {
+        let scanned = self.scan_current(ScanRange::of(range), kind, |key, value| {
             Ok(visit(key, to_sql_row(StoredRow::read(value)?)))
         });
         scanned.map_err(StorageError::new)

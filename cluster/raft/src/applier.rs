@@ -15,7 +15,7 @@ use crate::blocking::run_blocking;
 use crate::format::entry_bytes;
 use crate::progress::Progress;
 use crate::state_machine::{Applied, SnapshotInstaller, StateMachine};
-use crate::types::{LogId, Member, MemberId, StoredMembership, Types};
+use crate::types::{Entry, LogId, Member, MemberId, StoredMembership, Types};
 use openraft::vote::leader_id_std::CommittedLeaderId;
 
 /// Maximum number of entries that are applied at once. Too low: many small writes. Too high: the first
@@ -130,7 +130,7 @@ impl<Rt: AsyncRuntime> Default for Run<Rt> {
 }
 
 impl<Rt: AsyncRuntime> Run<Rt> {
-    fn push(&mut self, (entry, responder): EntryResponder<Types<Rt>>) {
+    fn push(&mut self, entry: Entry, responder: Option<ApplyResponder<Types<Rt>>>) {
         self.bytes += entry_bytes(&entry);
         self.last = Some(entry.log_id);
         let kind = match entry.payload {
@@ -169,7 +169,8 @@ impl<Rt: AsyncRuntime> RaftStateMachine<Types<Rt>> for Applier {
     {
         let mut run = Run::default();
         while let Some(entry) = entries.next().await {
-            run.push(entry?);
+            let (entry, responder) = entry?;
+            run.push(entry, responder);
             if run.is_full() {
                 self.apply_run(std::mem::take(&mut run))?;
             }

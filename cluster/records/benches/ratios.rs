@@ -27,7 +27,8 @@ fn main() {
         push_value(Some(&[7; 25]), &mut columns);
     }
     let head = RecordHead::new(
-        (Operation::Update, true),
+        Operation::Update,
+        true,
         schema.hash(),
         TransactionNumber::new(7),
         TimestampMs::new(1_800_000_000_000),

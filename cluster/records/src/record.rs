@@ -79,7 +79,8 @@ impl RecordHead {
 
     /// Creates a head.
     pub const fn new(
-        (operation, ends_transaction): (Operation, bool),
+        operation: Operation,
+        ends_transaction: bool,
         schema: SchemaHash,
         transaction: TransactionNumber,
         time: TimestampMs,

@@ -98,7 +98,8 @@ impl Case {
         let case = Self::of(fields.collect());
         let operation = [Operation::Insert, Operation::Update, Operation::Delete];
         let head = RecordHead::new(
-            (operation[below(3) as usize], below(2) == 0),
+            operation[below(3) as usize],
+            below(2) == 0,
             case.schema.hash(),
             TransactionNumber::new(below(u64::MAX)),
             TimestampMs::new(below(u64::MAX)),
@@ -179,7 +180,8 @@ impl Case {
 
 fn head(schema: SchemaHash) -> RecordHead {
     RecordHead::new(
-        (Operation::Update, true),
+        Operation::Update,
+        true,
         schema,
         TransactionNumber::new(7),
         TimestampMs::new(1_800_000_000_000),

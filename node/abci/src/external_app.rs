@@ -287,7 +287,8 @@ impl ExternalApp {
     pub async fn prepare_proposal(
         &mut self,
         ledger: &NodeLedger,
-        (time, proposer): (TimestampMs, Address),
+        time: TimestampMs,
+        proposer: Address,
         candidates: Vec<Transaction>,
     ) -> Result<(Vec<Transaction>, Vec<TransactionId>), AppError> {
         let txs: Vec<Bytes> = app_transactions(candidates.iter())

@@ -79,6 +79,7 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{Address, BlockCount, Height};
 use pyralog_safety::disk::Disk;
+use pyralog_store::Store;
 use pyralog_store::replica::{OpenError, Replica};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, watch};
@@ -195,23 +196,20 @@ where
         membership::log_rules(None, rules, self.proposer);
         let last = last_block(&self.replica)?;
         let store = Arc::clone(self.replica.store());
-        if let Some(rounds) = self.settings.discarded_rounds
-            && let Some(certificate) = store.certificate(rounds.height).map_err(OpenError::from)?
-            && rounds.contains(rounds.height, certificate.round())
-        {
-            return Err(pyralog_driver::Halt::DiscardedFinal {
-                height: rounds.height,
-            }
-            .into());
-        }
+        check_discarded_rounds(&self.settings, &store)?;
         let executor = Executor::new(self.replica.ledger, last);
         let now = Now {
             tick: self.clock.tick(),
             time: Clock::now(),
         };
-        let parts = (self.engine, self.signer, self.logs);
-        let (mut driver, first) =
-            Driver::start(self.settings, parts, executor.next_height_context(), now)?;
+        let (mut driver, first) = Driver::start(
+            self.settings,
+            self.engine,
+            self.signer,
+            self.logs,
+            executor.next_height_context(),
+            now,
+        )?;
         driver.set_engine_switch(self.engine_switch);
         if self.is_takeover {
             driver.on_takeover();
@@ -290,6 +288,18 @@ where
         ]);
         Ok(threads)
     }
+}
+
+/// Fails if the settings discard the round of a durable block.
+fn check_discarded_rounds(settings: &Settings, store: &Store) -> Result<(), ChainStartError> {
+    if let Some(rounds) = settings.discarded_rounds
+        && let Some(certificate) = store.certificate(rounds.height).map_err(OpenError::from)?
+        && rounds.contains(rounds.height, certificate.round())
+    {
+        let height = rounds.height;
+        return Err(pyralog_driver::Halt::DiscardedFinal { height }.into());
+    }
+    Ok(())
 }
 
 /// Returns the last block and its quorum certificate.

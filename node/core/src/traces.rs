@@ -144,18 +144,18 @@ impl TransactionTraces {
             if !self.tracer.is_sampled(trace) {
                 continue;
             }
-            let record = |name, times| {
+            let record = |name, start, end| {
                 self.tracer
-                    .record(Span::new(name, trace, Some(root), times));
+                    .record(Span::new(name, trace, Some(root), start, end));
             };
-            record("consensus", (proposed, decided));
-            record("commit", (decided, durable));
+            record("consensus", proposed, decided);
+            record("commit", decided, durable);
             let Some(Submission { received, admitted }) = self.pending().remove(&id) else {
                 continue;
             };
             let admitted = admitted.unwrap_or(proposed);
-            record("admit", (received, admitted));
-            record("mempool", (admitted, proposed));
+            record("admit", received, admitted);
+            record("mempool", admitted, proposed);
             self.tracer.record(Span {
                 id: root,
                 attributes: vec![
@@ -168,7 +168,7 @@ impl TransactionTraces {
                         AttributeValue::Int(block.header.height.get()),
                     ),
                 ],
-                ..Span::new("transaction", trace, None, (received, durable))
+                ..Span::new("transaction", trace, None, received, durable)
             });
         }
     }
@@ -199,18 +199,25 @@ pub fn trace_statement(tracer: &Tracer, statement: &StatementTrace<'_>, is_text_
             AttributeValue::String(statement.text.to_owned()),
         ));
     }
-    let times = (system_time(first.start), SystemTime::now());
+    let (start, end) = (system_time(first.start), SystemTime::now());
     let root = Span {
         attributes,
         error: Some(report.outcome).filter(|outcome| *outcome != "ok"),
-        ..Span::new(report.kind, trace, parent.map(|parent| parent.span), times)
+        ..Span::new(
+            report.kind,
+            trace,
+            parent.map(|parent| parent.span),
+            start,
+            end,
+        )
     };
     for step in statement.steps {
         tracer.record(Span::new(
             step.name,
             trace,
             Some(root.id),
-            (system_time(step.start), system_time(step.end)),
+            system_time(step.start),
+            system_time(step.end),
         ));
     }
     tracer.record(root);

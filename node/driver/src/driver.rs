@@ -143,7 +143,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// `next`.
     pub fn start(
         settings: Settings,
-        (engine, mut signer, logs): (E, Option<S>, ConsensusLogs<D>),
+        engine: E,
+        mut signer: Option<S>,
+        logs: ConsensusLogs<D>,
         next: HeightContext,
         now: Now,
     ) -> Result<(Self, Vec<Command>), Halt> {

@@ -177,7 +177,7 @@ where
         };
         let id = request.id.clone().into_owned();
         let response = with_typed_error(id.clone(), self.service.call(request).await);
-        let (response, share) = self.resize_share(id, response, (share, address));
+        let (response, share) = self.resize_share(id, response, share, address);
         let outcome = if response.is_error() { "error" } else { "ok" };
         rules
             .metrics
@@ -192,7 +192,8 @@ where
         &self,
         id: Id<'_>,
         response: MethodResponse,
-        (share, address): (MemoryShare, IpAddr),
+        share: MemoryShare,
+        address: IpAddr,
     ) -> (MethodResponse, MemoryShare) {
         match UnsentBudget::resize_share(share, response.as_ref().len()) {
             Ok(share) => (response, share),
@@ -252,7 +253,7 @@ where
             return (MethodResponse::notification(), shares);
         }
         let response = MethodResponse::from_batch(answers.finish());
-        self.resize_share(Id::Null, response, (shares, address))
+        self.resize_share(Id::Null, response, shares, address)
     }
 }
 

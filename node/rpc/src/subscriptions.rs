@@ -368,7 +368,7 @@ impl Subscriber {
         let receipts = recent.as_ref().map_or(&stored, |block| &block.receipts);
         let mut happened = Vec::new();
         for (receipt, position) in receipts.iter().zip(0..) {
-            collect_events(receipt, (height, position), filter, &mut happened);
+            collect_events(receipt, height, position, filter, &mut happened);
         }
         happened.retain(|item| item.cursor > after);
         Ok(Some(happened))
@@ -431,7 +431,8 @@ fn last_completed_height(cursor: Cursor) -> Height {
 /// Collects the matching events of a receipt.
 fn collect_events(
     receipt: &Receipt,
-    (height, position): (Height, u32),
+    height: Height,
+    position: u32,
     filter: &EventFilter,
     happened: &mut Vec<EventRecord>,
 ) {

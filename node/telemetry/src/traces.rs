@@ -124,7 +124,8 @@ impl Span {
         name: &'static str,
         trace: TraceId,
         parent: Option<SpanId>,
-        (start, end): (SystemTime, SystemTime),
+        start: SystemTime,
+        end: SystemTime,
     ) -> Self {
         Self {
             trace,
@@ -329,12 +330,7 @@ mod tests {
     fn full_queue_drops_spans() {
         let (tracer, exporter) = Exporter::new("http://collector", 1, &[]).unwrap();
         for _ in 0..=QUEUE_CAPACITY {
-            tracer.record(Span::new(
-                "test",
-                TraceId(1),
-                None,
-                (UNIX_EPOCH, UNIX_EPOCH),
-            ));
+            tracer.record(Span::new("test", TraceId(1), None, UNIX_EPOCH, UNIX_EPOCH));
         }
         assert_eq!(exporter.spans.len(), QUEUE_CAPACITY);
     }

@@ -174,8 +174,14 @@ impl<E: Engine> Node<E> {
         };
         let journal = Journal::default();
         let engine = RecordedEngine::new(engine, journal.clone());
-        let parts = (engine, Some(signer), logs);
-        let begun = Driver::start(settings, parts, executor.next_height_context(), clocks);
+        let begun = Driver::start(
+            settings,
+            engine,
+            Some(signer),
+            logs,
+            executor.next_height_context(),
+            clocks,
+        );
         let (driver, commands) = begun.map_err(|error| error.to_string())?;
         self.running = Some(Running {
             driver,

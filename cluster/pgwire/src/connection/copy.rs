@@ -35,7 +35,8 @@ impl<S: Session> Connection<'_, S> {
             )))?;
         self.stream.flush().await?;
         let mut reader = CopyReader::new(
-            (table, columns),
+            table,
+            columns,
             format,
             self.session.time_zone(),
             self.limits.row_bytes_max,

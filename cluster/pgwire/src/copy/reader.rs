@@ -45,7 +45,8 @@ struct Scan {
 
 impl CopyReader {
     pub(crate) fn new(
-        (table, columns): (String, Vec<Column>),
+        table: String,
+        columns: Vec<Column>,
         format: CopyFormat,
         time_zone: TimeZone,
         row_bytes_max: usize,

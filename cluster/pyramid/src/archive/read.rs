@@ -43,8 +43,10 @@ impl ArchiveState {
     /// version to `visit`. Fails unless each one has its stub.
     pub(crate) fn visit_file<E: From<ReadError>>(
         &self,
-        (reader, schemas): (&Reader<'_>, &Schemas),
-        (key, entry): (FileKey, &FileEntry),
+        reader: &Reader<'_>,
+        schemas: &Schemas,
+        key: FileKey,
+        entry: &FileEntry,
         mut visit: impl FnMut(HistoryKey<'_>, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let FileKey { partition, number } = key;

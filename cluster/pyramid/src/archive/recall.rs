@@ -123,7 +123,7 @@ impl Shared {
             batch.put::<History>(&at, &ValueBytes(stored));
             Ok::<_, ReadError>(())
         };
-        (self.archive).visit_file((&reader, &schemas), (key, &entry), put)?;
+        (self.archive).visit_file(&reader, &schemas, key, &entry, put)?;
         let is_own = entry.state == FileState::Referenced;
         if is_own {
             entry.state = FileState::Unreferenced;

@@ -197,7 +197,7 @@ impl RecordCheck<'_, '_> {
                 found += 1;
                 self.check_entry(true, at.key, StoredRow::read(stored).map(Entry::Row))
             };
-            (data.archive).visit_file((data.reader, data.schemas), (key, &entry), check)?;
+            (data.archive).visit_file(data.reader, data.schemas, key, &entry, check)?;
         }
         if found != stub_count {
             let expected = stub_count;

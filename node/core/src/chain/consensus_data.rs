@@ -128,7 +128,7 @@ pub fn open_consensus_data(
         dir: logs.to_owned(),
         problem,
     })?;
-    let signer = key.map(|key| open_signer(guards, genesis, (key, guard)));
+    let signer = key.map(|key| open_signer(guards, genesis, key, guard));
     let (signer, has_new_guard) = signer.transpose()?.unzip();
     Ok(ConsensusData {
         logs,
@@ -141,7 +141,8 @@ pub fn open_consensus_data(
 fn open_signer(
     guards: &Path,
     genesis: GenesisHash,
-    (key, replicated): (SecretKey, Option<ReplicatedDisk>),
+    key: SecretKey,
+    replicated: Option<ReplicatedDisk>,
 ) -> Result<(LocalSigner<ConsensusDisk>, bool), ConsensusDataError> {
     let address = key.public_key().address();
     let path = guard_path(guards, genesis, address);

@@ -164,7 +164,8 @@ impl Execution {
             let (kept, dropped) = app
                 .prepare_proposal(
                     self.executor.ledger(),
-                    (template.time, template.proposer),
+                    template.time,
+                    template.proposer,
                     accepted,
                 )
                 .await?;

@@ -332,18 +332,23 @@ mod tests {
         answers.await.map(|answers| answers.len())
     }
 
-    type ReceivedSubmission = (OwnedSemaphorePermit, oneshot::Sender<Vec<SubmitResult>>);
+    struct ReceivedSubmission {
+        permit: OwnedSemaphorePermit,
+        reply: oneshot::Sender<Vec<SubmitResult>>,
+    }
 
     async fn receive_submission(lane: &mut mpsc::Receiver<ClientRequest>) -> ReceivedSubmission {
         match lane.recv().await {
-            Some(ClientRequest::Submit { permit, reply, .. }) => (permit, reply),
+            Some(ClientRequest::Submit { permit, reply, .. }) => {
+                ReceivedSubmission { permit, reply }
+            }
             _ => panic!("the pool hears of each submission within the budget"),
         }
     }
 
-    fn reply_empty((permit, reply): ReceivedSubmission) {
-        drop(permit);
-        reply.send(Vec::new()).unwrap();
+    fn reply_empty(submission: ReceivedSubmission) {
+        drop(submission.permit);
+        submission.reply.send(Vec::new()).unwrap();
     }
 
     #[tokio::test]

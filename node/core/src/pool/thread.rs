@@ -563,7 +563,7 @@ impl PoolThread {
             };
             let answer = match submission {
                 Submission::Queued { signed_id } | Submission::AlreadyQueued { signed_id } => {
-                    self.waiters.add_waiter(signed_id, source, (call, index));
+                    self.waiters.add_waiter(signed_id, source, call, index);
                     continue;
                 }
                 Submission::Known { id } => SubmitResult::Accepted { id, is_new: false },

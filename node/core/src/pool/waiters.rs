@@ -76,12 +76,13 @@ impl Waiters {
         &mut self,
         transaction: SignedTransactionId,
         source: Source,
-        (call, index): (u64, usize),
+        submission_id: u64,
+        index: usize,
     ) {
         let waiters = self.by_transaction.entry(transaction).or_default();
         waiters.push(Waiter {
             source,
-            submission_id: call,
+            submission_id,
             index,
         });
     }

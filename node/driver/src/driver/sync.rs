@@ -41,7 +41,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 request,
                 from: height,
                 count,
-            } => self.serve_final_blocks(from, request, (height, count)),
+            } => self.serve_final_blocks(from, request, height, count),
             SyncMessage::Blocks { request, blocks } => {
                 self.on_final_blocks(from, request, blocks.into_vec());
                 self.request_if_behind();
@@ -64,7 +64,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         &mut self,
         to: PeerId,
         request: RequestId,
-        (from, count): (Height, BlockCount),
+        from: Height,
+        count: BlockCount,
     ) {
         if !self.peers.try_charge_request(to, self.now.tick) {
             self.send(Recipients::Peer(to), SyncMessage::Busy { request });

@@ -110,7 +110,7 @@ impl BlockBuilder {
     ) -> QuorumCertificate {
         let votes: Vec<Vote> = self
             .numbers()
-            .map(|number| self.vote(number, kind, height, (0, Some(block))))
+            .map(|number| self.vote(number, kind, height, 0, Some(block)))
             .collect();
         QuorumCertificate::assemble(
             kind,
@@ -125,7 +125,8 @@ impl BlockBuilder {
         number: u8,
         kind: VoteKind,
         height: Height,
-        (round, value): (u32, Option<BlockId>),
+        round: u32,
+        value: Option<BlockId>,
     ) -> Vote {
         let round = Round::new(round);
         let bytes = SignBytes::vote(self.genesis.hash(), kind, height, round, value);
@@ -141,7 +142,7 @@ impl BlockBuilder {
 
     /// Creates the prevotes of these validators.
     pub(crate) fn prevotes(&self, by: &[u8], height: Height, value: BlockId) -> Vec<Message> {
-        let vote = |number: &u8| self.vote(*number, VoteKind::Prevote, height, (0, Some(value)));
+        let vote = |number: &u8| self.vote(*number, VoteKind::Prevote, height, 0, Some(value));
         by.iter()
             .map(|number| Message::Vote(vote(number)))
             .collect()

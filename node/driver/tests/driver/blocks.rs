@@ -247,7 +247,7 @@ fn body_that_contradicts_the_header_is_reported_and_does_not_replace_the_right_o
     let vote = |value| {
         subject
             .builder
-            .vote(0, VoteKind::Prevote, height(1), (0, value))
+            .vote(0, VoteKind::Prevote, height(1), 0, value)
     };
     let evidence = Evidence::double_vote(vote(None), vote(Some(first.id())));
     let certificate = subject.builder.certificate(height(1), first.id());
@@ -283,10 +283,9 @@ fn body_that_contradicts_the_header_is_reported_and_does_not_replace_the_right_o
     for voter in subject.peers.clone() {
         let votes = [(height(1), first.id()), (height(2), second.id())];
         let votes = votes.map(|(height, block)| {
-            let value = (0, Some(block));
             let vote = subject
                 .builder
-                .vote(voter, VoteKind::Precommit, height, value);
+                .vote(voter, VoteKind::Precommit, height, 0, Some(block));
             Message::Vote(vote)
         });
         subject.receive_all(voter, votes);
@@ -326,10 +325,13 @@ fn first_request_goes_to_the_peer_that_mentioned_the_block_first() {
         subject.receive_all(liar, (1..200).map(|time| compact_with_time(&block, time)));
         let invented = (1..100).map(|round| {
             let value = BlockId::new(pyralog_primitives::Hash::new([round; 32]));
-            let value = (u32::from(round), Some(value));
-            let vote = subject
-                .builder
-                .vote(liar, VoteKind::Prevote, height(1), value);
+            let vote = subject.builder.vote(
+                liar,
+                VoteKind::Prevote,
+                height(1),
+                round.into(),
+                Some(value),
+            );
             Message::Vote(vote)
         });
         let invented: Vec<Message> = invented.collect();

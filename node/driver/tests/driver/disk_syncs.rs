@@ -52,7 +52,7 @@ fn prevote() -> Statement {
 fn record_is_durable_before_a_later_message_is_sent() {
     let genesis = genesis(ConsensusKind::Pbft, 4);
     let builder = BlockBuilder::new(&genesis);
-    let heard = Message::Vote(builder.vote(1, VoteKind::Prevote, height(1), (0, None)));
+    let heard = Message::Vote(builder.vote(1, VoteKind::Prevote, height(1), 0, None));
     let record = Record::Received(heard.clone());
     let script = ScriptedEngine::default();
     let effects = vec![

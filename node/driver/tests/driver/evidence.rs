@@ -13,7 +13,7 @@ use crate::setup::{address, height, pbft, tendermint};
 use crate::subject::Subject;
 
 fn double_vote(builder: &BlockBuilder, validator: u8, at: Height) -> Evidence {
-    let vote = |value| builder.vote(validator, VoteKind::Prevote, at, (0, value));
+    let vote = |value| builder.vote(validator, VoteKind::Prevote, at, 0, value);
     Evidence::double_vote(vote(None), vote(Some(BlockId::ZERO)))
 }
 
@@ -59,7 +59,7 @@ fn reported_evidence_is_in_the_next_block_and_in_none_after_it() {
     let vote = |value| {
         subject
             .builder
-            .vote(3, VoteKind::Prevote, height(1), (0, value))
+            .vote(3, VoteKind::Prevote, height(1), 0, value)
     };
     let other = Evidence::double_vote(vote(Some(first.id())), vote(None));
     assert_ne!(other, evidence);
@@ -113,7 +113,7 @@ fn double_vote_is_included_once_in_the_chain() {
         for number in 0..3 {
             let at = network.nodes[0].driver().height();
             for value in [None, Some(BlockId::ZERO)] {
-                let vote = builder.vote(offender, VoteKind::Prevote, at, (0, value));
+                let vote = builder.vote(offender, VoteKind::Prevote, at, 0, value);
                 for node in 0..3 {
                     let vote = Message::Vote(vote);
                     let sent = network.nodes[node].receive_all(network.now, offender, [vote]);

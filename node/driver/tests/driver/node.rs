@@ -131,10 +131,11 @@ impl<E: Engine> Node<E> {
         self.pending_commits.clear();
         self.paused_events.clear();
         self.started_at = now;
-        let parts = (engine, Some(signer), logs);
         let started = Driver::start(
             settings,
-            parts,
+            engine,
+            Some(signer),
+            logs,
             self.executor.next_height_context(),
             self.clocks(now),
         );

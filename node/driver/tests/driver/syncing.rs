@@ -162,7 +162,7 @@ fn vote_shows_that_the_block_two_heights_before_is_durable() {
     let vote = |height| {
         let vote = subject
             .builder
-            .vote(voter, VoteKind::Prevote, height, (0, None));
+            .vote(voter, VoteKind::Prevote, height, 0, None);
         pyralog_consensus::Message::Vote(vote)
     };
     let (next, later) = (vote(height(2)), vote(height(3)));
@@ -189,10 +189,9 @@ fn decided_block_without_a_body_is_synced() {
         .build_block(primary, 1_000, Vec::new(), Vec::new());
     let id = block.id();
     for voter in subject.peers.clone() {
-        let vote = (0, Some(id));
         let vote = subject
             .builder
-            .vote(voter, VoteKind::Precommit, height(1), vote);
+            .vote(voter, VoteKind::Precommit, height(1), 0, Some(id));
         subject.receive(voter, pyralog_consensus::Message::Vote(vote));
     }
     let get = BlockMessage::GetBlock { block: id }.into();

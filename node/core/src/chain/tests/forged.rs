@@ -46,10 +46,10 @@ fn node_that_receives_forged_transactions_is_not_reported_by_its_neighbours() {
     let path = |name: &str| directory.path().join(name);
     let genesis = genesis(ConsensusKind::Pbft, 4, 3);
     let runtime = Runtime::new().unwrap();
-    let node = FullNode::start(&runtime, &genesis, (&path("node"), 0), &[]);
-    let neighbour = FullNode::start(&runtime, &genesis, (&path("neighbour"), 1), &[node.address]);
+    let node = FullNode::start(&runtime, &genesis, &path("node"), 0, &[]);
+    let neighbour = FullNode::start(&runtime, &genesis, &path("neighbour"), 1, &[node.address]);
     runtime.block_on(async {
-        let liar = swarm_settings(&genesis, (&path("liar"), 2), &[node.address]);
+        let liar = swarm_settings(&genesis, &path("liar"), 2, &[node.address]);
         let liar = Swarm::start(liar).await.unwrap();
         let channel = liar.channel(Channel::Transactions);
         let mut nonce = 0;

@@ -17,7 +17,7 @@ fn block_with_repeated_transactions_uses_no_more_memory_than_the_largest_block()
     let directory = tempfile::tempdir().unwrap();
     let genesis = genesis(ConsensusKind::Pbft, 4, 1);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let node = FullNode::start(&runtime, &genesis, (directory.path(), 0), &[]);
+    let node = FullNode::start(&runtime, &genesis, directory.path(), 0, &[]);
     let transaction = transfer(&genesis, 0, 0, Height::new(900));
     let (id, bytes) = (transaction.signed_id(), transaction.encoded_bytes());
     let fitting_count = BLOCK_BYTES_MAX / usize::try_from(bytes.get()).unwrap();
@@ -38,7 +38,7 @@ fn proposal_lookup_waits_for_queued_transactions() {
     let directory = tempfile::tempdir().unwrap();
     let genesis = genesis(ConsensusKind::Pbft, 4, 200);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let node = FullNode::start(&runtime, &genesis, (directory.path(), 0), &[]);
+    let node = FullNode::start(&runtime, &genesis, directory.path(), 0, &[]);
     let transfers = (0..200).map(|sender| transfer(&genesis, sender, 0, Height::new(900)));
     let transfers: Vec<Transaction> = transfers.collect();
     let ids: Vec<SignedTransactionId> = transfers.iter().map(Transaction::signed_id).collect();

@@ -16,7 +16,7 @@ fn proposal_waits_for_queued_transactions_and_omits_forged_ones() {
     let directory = tempfile::tempdir().unwrap();
     let genesis = genesis(ConsensusKind::Pbft, 4, COUNT);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let node = FullNode::start(&runtime, &genesis, (directory.path(), 0), &[]);
+    let node = FullNode::start(&runtime, &genesis, directory.path(), 0, &[]);
     let transfers = (0..COUNT).map(|sender| transfer(&genesis, sender, 0, Height::new(900)));
     let mut transfers: Vec<Transaction> = transfers.collect();
     transfers.last_mut().unwrap().signature = Signature::new([9; Signature::BYTES]);

@@ -161,10 +161,11 @@ impl FullNode {
     pub(super) fn start(
         runtime: &Runtime,
         genesis: &Genesis,
-        (directory, number): (&Path, u32),
+        directory: &Path,
+        number: u32,
         known: &[PeerAddress],
     ) -> Self {
-        let swarm = swarm_settings(genesis, (directory, number), known);
+        let swarm = swarm_settings(genesis, directory, number, known);
         let swarm = runtime.block_on(Swarm::start(swarm)).unwrap();
         let at = PeerAddress {
             peer: swarm.local_peer(),
@@ -248,7 +249,8 @@ impl FullNode {
 
 pub(super) fn swarm_settings(
     genesis: &Genesis,
-    (directory, number): (&Path, u32),
+    directory: &Path,
+    number: u32,
     known: &[PeerAddress],
 ) -> SwarmSettings {
     SwarmSettings {
@@ -289,12 +291,12 @@ fn sync_new_node(plan: Plan, patience: Duration) -> (Duration, Duration) {
     let givers: Vec<FullNode> = (0..plan.peers)
         .map(|number| {
             let own = path(&number.to_string());
-            FullNode::start(&runtime, &genesis, (&own, number), &[])
+            FullNode::start(&runtime, &genesis, &own, number, &[])
         })
         .collect();
     let known: Vec<PeerAddress> = givers.iter().map(|giver| giver.address).collect();
     let start = Instant::now();
-    let late = FullNode::start(&runtime, &genesis, (&path("late"), 99), &known);
+    let late = FullNode::start(&runtime, &genesis, &path("late"), 99, &known);
     let mut was_syncing = false;
     while late.height() < plan.blocks {
         was_syncing |= late.syncing.is_syncing();

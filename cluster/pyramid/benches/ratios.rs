@@ -52,9 +52,8 @@ fn schema(cluster: ClusterId) -> Schema {
     let columns = [("id", "integer", 1), ("content", "bytea", 0)];
     let columns = columns.map(|(name, kind, key)| Column::new(name, kind, key));
     let columns: Result<Vec<Column>, _> = columns.into_iter().collect();
-    let table = ("public.rows", 2_000);
     let columns = columns.expect("short names");
-    Schema::new(cluster.get(), "bench", table, 1, columns).expect("few columns")
+    Schema::new(cluster.get(), "bench", "public.rows", 2_000, 1, columns).expect("few columns")
 }
 
 fn key(id: i32) -> Key {

@@ -86,9 +86,9 @@ fn fixed_schema(cluster: ClusterId, table: TableId) -> Schema {
     let columns = columns.iter().zip([1, 0, 0, 0, 0]);
     let columns = columns.map(|((name, type_name), key)| Column::new(name, type_name, key));
     let name = format!("pyralog.{name}");
-    let schema = columns.collect::<Result<_, _>>().and_then(|columns| {
-        Schema::new(cluster.get(), "pyralog", (&name, table.get()), 1, columns)
-    });
+    let schema = columns
+        .collect::<Result<_, _>>()
+        .and_then(|columns| Schema::new(cluster.get(), "pyralog", &name, table.get(), 1, columns));
     schema.expect("the names are short")
 }
 

@@ -17,7 +17,8 @@ fn main() {
     let schema = Schema::new(
         Hash::ZERO,
         "bench",
-        ("public.rows", 2_000),
+        "public.rows",
+        2_000,
         1,
         columns.expect("the names are short"),
     )

@@ -152,7 +152,8 @@ impl MonitorState {
         earlier: Option<&Self>,
         update: &TreeHeadUpdate,
         anchored: &AnchoredLog,
-        (now, anchor_delay_max): (TimestampMs, DurationMs),
+        now: TimestampMs,
+        anchor_delay_max: DurationMs,
     ) -> Result<Self, Vec<MonitorProblem>> {
         let (signed, head, anchor) = (&update.signed, &update.signed.head, &anchored.anchor);
         if let Some(expected) = earlier.map(|earlier| earlier.signed.head.cluster)
@@ -204,8 +205,7 @@ impl MonitorState {
                 problems.push(MonitorProblem::InconsistentWithChain(anchor.count));
             }
         }
-        let unanchored =
-            unanchored_sizes(earlier, head.count, anchor.count, (now, anchor_delay_max));
+        let unanchored = unanchored_sizes(earlier, head.count, anchor.count, now, anchor_delay_max);
         if let Some(oldest) = unanchored.first().filter(|oldest| is_late(oldest.since)) {
             let (count, minutes) = (oldest.count, minutes_between(oldest.since, now));
             problems.push(MonitorProblem::LateAnchor { count, minutes });
@@ -228,7 +228,8 @@ fn unanchored_sizes(
     earlier: Option<&MonitorState>,
     count: LeafCount,
     anchored: LeafCount,
-    (now, anchor_delay_max): (TimestampMs, DurationMs),
+    now: TimestampMs,
+    anchor_delay_max: DurationMs,
 ) -> Vec<Unanchored> {
     let known = earlier
         .into_iter()
@@ -330,7 +331,7 @@ mod tests {
         let now = TimestampMs::new(START + after);
         let mut anchored = anchored.clone();
         anchored.anchor.time = now;
-        MonitorState::check(earlier, &update, &anchored, (now, HOUR))
+        MonitorState::check(earlier, &update, &anchored, now, HOUR)
     }
 
     #[test]
@@ -404,7 +405,7 @@ mod tests {
         let log = Log::new(&["a"]);
         let update = log.update(&key(7), [LeafCount::new(0); 2]);
         let now = TimestampMs::new(START + HOUR.get() + 1);
-        let problems = MonitorState::check(None, &update, &anchored(&log), (now, HOUR));
+        let problems = MonitorState::check(None, &update, &anchored(&log), now, HOUR);
         let minutes = 60;
         assert_eq!(problems, Err(vec![MonitorProblem::OldBlock { minutes }]));
     }
@@ -415,9 +416,9 @@ mod tests {
         let chain = anchored(&log);
         let state = check(None, &log, &chain, 0).unwrap();
         let none = [LeafCount::new(1); 2];
-        let now = (TimestampMs::new(START), HOUR);
+        let now = TimestampMs::new(START);
         let check = |update: &TreeHeadUpdate, chain: &AnchoredLog| {
-            MonitorState::check(Some(&state), update, chain, now).unwrap_err()
+            MonitorState::check(Some(&state), update, chain, now, HOUR).unwrap_err()
         };
         let problems = check(&log.update(&key(8), none), &chain);
         assert!(matches!(problems[..], [MonitorProblem::OtherSigner { .. }]));
@@ -442,8 +443,8 @@ mod tests {
         let log = Log::new(&["a"]);
         let mut update = log.update(&key(7), [LeafCount::new(0); 2]);
         update.signed.head.time = TimestampMs::new(START + HOUR.get());
-        let now = (TimestampMs::new(START), HOUR);
-        let problems = MonitorState::check(None, &update, &anchored(&log), now);
+        let now = TimestampMs::new(START);
+        let problems = MonitorState::check(None, &update, &anchored(&log), now, HOUR);
         let ahead = MonitorProblem::ClockAhead { minutes: 60 };
         assert_eq!(problems, Err(vec![MonitorProblem::InvalidSignature, ahead]));
     }

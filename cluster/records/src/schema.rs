@@ -120,7 +120,8 @@ impl Schema {
     pub fn new(
         cluster: Hash,
         database: &str,
-        (table, table_id): (&str, u32),
+        table: &str,
+        table_id: u32,
         version: u32,
         columns: Vec<Column>,
     ) -> Result<Self, BoundError> {

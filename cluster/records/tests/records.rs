@@ -51,7 +51,8 @@ fn schema(column_counts: &[usize]) -> Schema {
         ..Schema::new(
             Hash::new([5; 32]),
             "shop",
-            ("public.orders", 2_000),
+            "public.orders",
+            2_000,
             3,
             Vec::new(),
         )

@@ -144,7 +144,8 @@ impl ExternalApp {
     pub async fn handshake(
         settings: AppSettings<'_>,
         genesis: &Genesis,
-        (ledger, store): (&NodeLedger, &Store),
+        ledger: &NodeLedger,
+        store: &Store,
     ) -> Result<Self, AppError> {
         let connect = || Client::connect(settings.address, settings.connect_timeout);
         let (mut client, mut uncommitted) = (

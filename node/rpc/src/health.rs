@@ -50,7 +50,8 @@ impl Health {
     /// Checks disk space, peers and the SQL database every second until the node stops.
     pub async fn run(
         self: Arc<Self>,
-        (peers, database): (Option<SwarmHandle>, Option<Database>),
+        peers: Option<SwarmHandle>,
+        database: Option<Database>,
         mut stop: watch::Receiver<bool>,
     ) {
         loop {

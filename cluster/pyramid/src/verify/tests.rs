@@ -39,8 +39,7 @@ impl Table {
         ];
         let columns = columns.map(|(name, kind, key)| Column::new(name, kind, key).unwrap());
         let cluster = pyramid.cluster().get();
-        let table = ("public.rows", TABLE);
-        let schema = Schema::new(cluster, "test", table, 1, columns.into()).unwrap();
+        let schema = Schema::new(cluster, "test", "public.rows", TABLE, 1, columns.into()).unwrap();
         let mut table = Self {
             pyramid,
             id,

@@ -82,8 +82,15 @@ pub(crate) fn schema(cluster: ClusterId) -> Schema {
         let key_position = u16::from(name == "id");
         Column::new(name, kind, key_position).unwrap()
     });
-    let table = ("public.rows", TABLE);
-    Schema::new(cluster.get(), "test", table, 1, columns.into()).unwrap()
+    Schema::new(
+        cluster.get(),
+        "test",
+        "public.rows",
+        TABLE,
+        1,
+        columns.into(),
+    )
+    .unwrap()
 }
 
 fn columns(id: i32, values: Option<(i32, u64)>) -> Vec<u8> {

@@ -93,10 +93,10 @@ fn definition_schema(origin: &Origin) -> Schema {
         ("definition", "bytea", 0),
     ];
     let columns = columns.map(|(name, type_name, key)| Column::new(name, type_name, key));
-    let name = ("pyralog.definitions", TABLE);
+    let name = "pyralog.definitions";
     let schema = columns.into_iter().collect::<Result<_, _>>();
-    let schema =
-        schema.and_then(|columns| Schema::new(origin.cluster, &origin.database, name, 1, columns));
+    let schema = schema
+        .and_then(|columns| Schema::new(origin.cluster, &origin.database, name, TABLE, 1, columns));
     schema.expect("the names are short")
 }
 

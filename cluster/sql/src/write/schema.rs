@@ -29,11 +29,11 @@ pub(crate) fn table_schema(
     let schema = columns
         .collect::<Result<_, BoundError>>()
         .and_then(|columns| {
-            let name = (name.as_str(), table.id.get());
             Schema::new(
                 origin.cluster,
                 &origin.database,
-                name,
+                &name,
+                table.id.get(),
                 table.version,
                 columns,
             )

@@ -232,7 +232,8 @@ mod tests {
         Schema::new(
             Hash::ZERO,
             "test",
-            ("public.rows", 2_000),
+            "public.rows",
+            2_000,
             1,
             columns.collect(),
         )

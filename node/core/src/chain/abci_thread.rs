@@ -49,7 +49,8 @@ impl AbciThread {
     pub fn run(
         self,
         runtime: &Handle,
-        (mut first, mut requests): (Option<PendingRequest>, mpsc::Receiver<PendingRequest>),
+        mut first: Option<PendingRequest>,
+        mut requests: mpsc::Receiver<PendingRequest>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), Halt> {
         let app = LedgerApplication {

@@ -111,7 +111,8 @@ pub fn open_consensus_data(
     logs: &Path,
     guards: &Path,
     genesis: GenesisHash,
-    (key, replicated): (Option<SecretKey>, Option<ConsensusDisks>),
+    key: Option<SecretKey>,
+    replicated: Option<ConsensusDisks>,
 ) -> Result<ConsensusData, ConsensusDataError> {
     let (files, guard) = if let Some(disks) = replicated {
         let logs = disks.logs.map(|disk| Ok(ConsensusDisk::Replicated(disk)));

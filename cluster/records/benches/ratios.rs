@@ -17,7 +17,8 @@ fn main() {
     let schema = Schema::new(
         Hash::ZERO,
         "bench",
-        ("public.rows", 2_000),
+        "public.rows",
+        2_000,
         1,
         columns.expect("the names are short"),
     )
@@ -27,7 +28,8 @@ fn main() {
         push_value(Some(&[7; 25]), &mut columns);
     }
     let head = RecordHead::new(
-        (Operation::Update, true),
+        Operation::Update,
+        true,
         schema.hash(),
         TransactionNumber::new(7),
         TimestampMs::new(1_800_000_000_000),

@@ -144,7 +144,8 @@ impl ExternalApp {
     pub async fn handshake(
         settings: AppSettings<'_>,
         genesis: &Genesis,
-        (ledger, store): (&NodeLedger, &Store),
+        ledger: &NodeLedger,
+        store: &Store,
     ) -> Result<Self, AppError> {
         let connect = || Client::connect(settings.address, settings.connect_timeout);
         let (mut client, mut uncommitted) = (
@@ -287,7 +288,8 @@ impl ExternalApp {
     pub async fn prepare_proposal(
         &mut self,
         ledger: &NodeLedger,
-        (time, proposer): (TimestampMs, Address),
+        time: TimestampMs,
+        proposer: Address,
         candidates: Vec<Transaction>,
     ) -> Result<(Vec<Transaction>, Vec<TransactionId>), AppError> {
         let txs: Vec<Bytes> = app_transactions(candidates.iter())

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use pyralog_driver::{ConsensusLogs, LocalSigner, Salt};
 use pyralog_failover::{ConsensusDisks, ReplicatedDisk};
+use pyralog_io::file::{parent_dir, rename_durably, sync_dir};
 use pyralog_primitives::{ByteCount, GenesisHash, SecretKey};
 use pyralog_safety::disk::{Disk, DiskError};
 use pyralog_safety::guard::{
@@ -110,7 +111,8 @@ pub fn open_consensus_data(
     logs: &Path,
     guards: &Path,
     genesis: GenesisHash,
-    (key, replicated): (Option<SecretKey>, Option<ConsensusDisks>),
+    key: Option<SecretKey>,
+    replicated: Option<ConsensusDisks>,
 ) -> Result<ConsensusData, ConsensusDataError> {
     let (files, guard) = if let Some(disks) = replicated {
         let logs = disks.logs.map(|disk| Ok(ConsensusDisk::Replicated(disk)));
@@ -127,7 +129,7 @@ pub fn open_consensus_data(
         dir: logs.to_owned(),
         problem,
     })?;
-    let signer = key.map(|key| open_signer(guards, genesis, (key, guard)));
+    let signer = key.map(|key| open_signer(guards, genesis, key, guard));
     let (signer, has_new_guard) = signer.transpose()?.unzip();
     Ok(ConsensusData {
         logs,
@@ -140,7 +142,8 @@ pub fn open_consensus_data(
 fn open_signer(
     guards: &Path,
     genesis: GenesisHash,
-    (key, replicated): (SecretKey, Option<ReplicatedDisk>),
+    key: SecretKey,
+    replicated: Option<ReplicatedDisk>,
 ) -> Result<(LocalSigner<ConsensusDisk>, bool), ConsensusDataError> {
     let address = key.public_key().address();
     let path = guard_path(guards, genesis, address);
@@ -186,15 +189,16 @@ fn open_signer(
 /// now on. Returns its new path.
 pub fn retire_guard(path: &Path) -> Result<PathBuf, ConsensusDataError> {
     let retired = path.with_extension(RETIRED_FILE_EXTENSION);
-    let dir = path.parent().unwrap_or(path);
+    let dir = parent_dir(path);
     let retire = || {
         if path.exists() {
-            fs::rename(path, &retired)?;
-        } else if !retired.exists() {
+            return rename_durably(path, &retired);
+        }
+        if !retired.exists() {
             fs::create_dir_all(dir)?;
             File::create(&retired)?;
         }
-        File::open(dir)?.sync_all()
+        sync_dir(dir)
     };
     match retire() {
         Ok(()) => Ok(retired),

@@ -1,7 +1,6 @@
 //! Benchmarks of proof verification: a batch against single proofs, and each verifier
 //! against the library that it wraps.
 
-#[path = "ratios/starks.rs"]
 mod starks;
 
 use std::hint::black_box;
@@ -31,7 +30,7 @@ struct Groth16Fixture {
 }
 
 fn load_fixture() -> Groth16Fixture {
-    let golden = include_str!("../testdata/golden.json");
+    let golden = include_str!("../../testdata/golden.json");
     let golden: serde_json::Value = serde_json::from_str(golden).expect("it is JSON");
     let bytes = |name: &str| {
         let hex = golden[name].as_str().expect("golden values are text");

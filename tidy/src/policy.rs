@@ -205,7 +205,9 @@ impl Policy {
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        matches!(other, Sim | TestSupport) || self.may_use(other)
+        // The tests of the ledger run the sequencer of rollups, which depends on the ledger.
+        let is_within_chain = (self.component, other) == (Chain, Chain);
+        matches!(other, Sim | TestSupport) || is_within_chain || self.may_use(other)
     }
 
     /// Reports whether the crate is pure: no async, clock, randomness, hash maps or IO.

@@ -1,13 +1,5 @@
 //! Tests of the sequencer together with the ledger's rules for rollups.
 
-#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-
-#[path = "../../tests/ledger/action_chain.rs"]
-mod action_chain;
-#[allow(dead_code, reason = "the tests of the ledger use the rest")]
-#[path = "../../tests/ledger/fixtures.rs"]
-mod fixtures;
-
 use pyralog_chain::ActionError;
 use pyralog_chain::rollup::{PriorityRequest, RegisteredAccount, RollupState};
 use pyralog_genesis::Parameters;

@@ -1,5 +1,6 @@
 //! Services for tests that run as parallel processes: their size, their addresses, and shared fixtures.
-//! [`proxy`] breaks the links between processes, and [`measure`] runs benchmarks.
+//! [`proxy`] breaks the links between processes, [`history`] finds anomalies of transactions, and [`measure`] runs
+//! benchmarks.
 //!
 //! nextest starts a process for each test, in the folder of its package. So a `static` shares nothing between
 //! tests, and excludes none of them. The functions here coordinate through the operating system instead.
@@ -10,6 +11,7 @@
 
 mod addresses;
 mod fixture;
+pub mod history;
 pub mod measure;
 pub mod proxy;
 mod scale;

@@ -6,7 +6,6 @@
 //! | [`histories`] | random transactions have only the anomalies that their level permits |
 //! | [`money`] | no transfer is lost or invented, whatever happens to clients and server |
 
-mod checker;
 mod generate;
 mod histories;
 mod interleaved;

@@ -11,19 +11,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use pyralog_kit::history::{Operation, Transaction, find_anomalies};
 use pyralog_kit::{scale, scaled};
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-use self::checker::{Operation, Transaction, find_anomalies};
 use crate::cluster::{TIMEOUT, client_config};
 use crate::roles::{NODE, OBELISKS, PYRAMIDS, Roles};
 use crate::shell::lock_process_spawn;
-
-#[allow(dead_code, reason = "the tests of sessions use all of it")]
-#[path = "../../../../cluster/session/tests/sessions/isolation/checker.rs"]
-mod checker;
 
 const LIST_COUNT: u32 = 4;
 const KEY_MAX: u32 = 10;

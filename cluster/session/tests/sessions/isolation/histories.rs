@@ -1,4 +1,4 @@
-//! Histories of random transactions, in which the [checker](super::checker) looks for anomalies.
+//! Histories of random transactions, in which the [checker](pyralog_kit::history) looks for anomalies.
 //!
 //! Steps that follow from a seed interleave the transactions of a few sessions, so the same anomalies
 //! occur in each run. Afterwards, sessions run at the same time, where commits can race.
@@ -8,11 +8,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use pyralog_kit::history::{Anomaly, Operation, Transaction, find_anomalies};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
 use super::LEVELS;
-use super::checker::{Anomaly, Operation, Transaction, find_anomalies};
 use super::players::{Observer, Players, answer};
 use crate::chain::start_members;
 use crate::{Server, rows};

@@ -20,30 +20,49 @@ use std::ops::RangeInclusive;
 
 /// Transaction with the results of its operations.
 #[derive(Clone, Debug)]
-pub(crate) struct Transaction {
-    pub(crate) operations: Vec<Operation>,
-    pub(crate) is_committed: bool,
+pub struct Transaction {
+    /// Operations in the order of their execution.
+    pub operations: Vec<Operation>,
+    /// Set unless the transaction was rolled back.
+    pub is_committed: bool,
 }
 
 /// Operation of a transaction. Each value is written once in a history.
 #[derive(Clone, Debug)]
-pub(crate) enum Operation {
+pub enum Operation {
     /// Appends a value to a list.
-    Append { list: u32, value: u32 },
+    Append {
+        /// Id of the list.
+        list: u32,
+        /// New value.
+        value: u32,
+    },
     /// Reads a list.
-    Read { list: u32, values: Vec<u32> },
+    Read {
+        /// Id of the list.
+        list: u32,
+        /// Returned values.
+        values: Vec<u32>,
+    },
     /// Inserts a row with a key.
-    Insert { key: u32, value: u32 },
+    Insert {
+        /// Key by which searches find the row.
+        key: u32,
+        /// New value.
+        value: u32,
+    },
     /// Reads all rows with keys in a range.
     Search {
+        /// Range of keys.
         keys: RangeInclusive<u32>,
+        /// Returned values.
         values: BTreeSet<u32>,
     },
 }
 
 impl Operation {
     /// Returns the statement for the tables `list` and `entry`.
-    pub(crate) fn to_sql(&self) -> String {
+    pub fn to_sql(&self) -> String {
         match self {
             Self::Append { list, value } => {
                 format!("update list set items = items || {value} where id = {list}")
@@ -58,7 +77,7 @@ impl Operation {
     }
 
     /// Adds the values that the server has returned.
-    pub(crate) fn complete(&mut self, answer: &str) {
+    pub fn complete(&mut self, answer: &str) {
         let found = answer.split(|next: char| !next.is_ascii_digit());
         let found = found.filter_map(|number| number.parse::<u32>().ok());
         match self {
@@ -71,7 +90,7 @@ impl Operation {
 
 /// Anomaly, as in Adya's thesis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Anomaly {
+pub enum Anomaly {
     /// Reads of a list contradict each other, or miss a write of the same transaction.
     Contradiction,
     /// Transactions overwrite each other.
@@ -103,7 +122,7 @@ enum Edge {
 /// Finds anomalies in a history. Returns an example of each.
 ///
 /// The history must end with a transaction that reads all lists.
-pub(crate) fn find_anomalies(history: &[Transaction]) -> BTreeMap<Anomaly, String> {
+pub fn find_anomalies(history: &[Transaction]) -> BTreeMap<Anomaly, String> {
     let mut checker = Checker::new(history);
     checker.read_lists();
     checker.read_searches();

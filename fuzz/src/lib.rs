@@ -11,12 +11,6 @@ pub mod proofs;
 pub mod statements;
 pub mod values;
 
-#[allow(dead_code, reason = "the tests of the SQL engine use all of it")]
-#[path = "../../cluster/sql/tests/writes/database.rs"]
-mod database;
-#[path = "../../cluster/sql/tests/writes/partition.rs"]
-mod partition;
-
 use pyralog_consensus::{Message, Record};
 use pyralog_driver::BlockMessage;
 use pyralog_driver::block_sync::{FinalBlocks, SyncMessage};

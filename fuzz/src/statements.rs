@@ -3,9 +3,8 @@
 //! The database is that of the tests of the SQL engine. It checks each command that a statement
 //! leads to, and the catalogue after it.
 
+use pyralog_fixtures::session_database::Database;
 use pyralog_sql::query::Limits;
-
-use crate::database::Database;
 
 /// Limits of a statement. Too low: much of the engine is not reached. Too high: few statements are
 /// tried.

@@ -1,5 +1,6 @@
 //! Values of SQL types as text and as cells, and the commands that contain them.
 
+use pyralog_fixtures::partition::Partition;
 use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_primitives::codec::{Bytes, Canonical, List, Version};
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
@@ -9,8 +10,6 @@ use pyralog_types::command::{
     ReadVersion, SessionId, Write, find_conflict,
 };
 use pyralog_types::{decode_cell, encode_cell};
-
-use crate::partition::Partition;
 
 /// Types as clients name them.
 pub(crate) const TYPES: [u32; 26] = [

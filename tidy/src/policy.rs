@@ -172,6 +172,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("testnet/crashes", TestSupport, &[]),
     ("testnet/deps", Tidy, &[]),
     ("testnet/e2e", Testnet, TESTNET_DEPENDENCIES),
+    (
+        "testnet/fixtures",
+        TestSupport,
+        &[Primitives, Records, Types, Sql],
+    ),
     ("testnet/kit", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
     ("testnet/world", Testnet, TESTNET_DEPENDENCIES),
@@ -200,7 +205,7 @@ impl Policy {
 
     /// Reports whether the crate may depend on a crate of `other`.
     pub(crate) fn may_use(&self, other: Component) -> bool {
-        self.may_use.contains(&other)
+        self.may_use.contains(&other) || (self.component, other) == (Fuzz, TestSupport)
     }
 
     /// Reports whether its tests and benches may depend on a crate of `other`.

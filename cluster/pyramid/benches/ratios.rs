@@ -1,10 +1,5 @@
 //! Cost of durable commits, point reads, proofs and audits relative to their simplest forms.
 
-#[allow(dead_code, reason = "the tests use all of it")]
-#[allow(clippy::unwrap_used, reason = "a bench that cannot go on fails")]
-#[path = "../tests/pyramid/chain.rs"]
-mod chain;
-
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::hint::black_box;
@@ -15,9 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use chain::Chain;
 use futures::executor::block_on;
 use futures::future::join_all;
+use pyralog_fixtures::journal_chain::Chain;
 use pyralog_kit::measure::{Clock, Comparison, compare, compare_by};
 use pyralog_kv::{
     AccessPattern, Batch, Database, DatabaseKind, DatabaseMetadata, Durability, Family, Options,

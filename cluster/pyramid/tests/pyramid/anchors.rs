@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use futures::executor::block_on;
+use pyralog_fixtures::journal_chain::Chain;
 use pyralog_kv::Options;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::finality::TrustRoot;
@@ -19,7 +20,6 @@ use pyralog_records::{
 use pyralog_types::cell_text;
 use pyralog_types::command::ErasedContent;
 
-use crate::chain::Chain;
 use crate::table::{Model, commit};
 
 /// An hour in milliseconds.

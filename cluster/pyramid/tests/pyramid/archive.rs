@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::executor::block_on;
+use pyralog_fixtures::journal_chain::Chain;
 use pyralog_kv::{Options, ReadError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
@@ -15,7 +16,6 @@ use pyralog_types::command::{Command, ErasedContent};
 use pyralog_types::storage::{Direction, History as _, KeyRange, RowVersion};
 use tempfile::TempDir;
 
-use crate::chain::Chain;
 use crate::model::run;
 use crate::table::{Model, commit, range};
 

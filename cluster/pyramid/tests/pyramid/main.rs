@@ -8,7 +8,6 @@
 
 mod anchors;
 mod archive;
-mod chain;
 mod crashes;
 mod errors;
 mod kill;

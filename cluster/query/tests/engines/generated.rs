@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use pyralog_fixtures::query_database::{Answer, Database};
 use pyralog_kit::scale;
 use serde_json::{Value, json};
 
-use crate::database::{Answer, Database};
 use crate::run::{Behavior, Engine, rows};
 
 /// Least number of queries that the engine must run, so that the test cannot become empty.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, pending, ready};
+use pyralog_fixtures::query_database::{Answer, Database};
 use pyralog_primitives::LeafCount;
 use pyralog_query::{Distribution, Failure, Options, QueryEngine, QueryWorkers, Rows};
 use pyralog_sql::catalog::Catalog;
@@ -11,8 +12,6 @@ use pyralog_sql::columnar::{ColumnarQuery, Relation};
 use pyralog_sql::parse_statements;
 use pyralog_sql::query::{Limits, ResultColumn, prepare};
 use pyralog_types::{SqlError, SqlState};
-
-use crate::database::{Answer, Database};
 
 /// Engine with its directory.
 pub(crate) struct Engine {

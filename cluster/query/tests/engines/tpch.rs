@@ -9,14 +9,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use pyralog_fixtures::postgres::Server;
+use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::tpch::{folder, queries, read, tables};
 use pyralog_sql::catalog::{Name, ObjectId};
 use pyralog_types::Datum;
 use serde_json::{Value, json};
 
-use crate::database::Database;
 use crate::run::{Behavior, Engine, rows};
-use crate::server::Server;
-use crate::tpch_data::{folder, queries, read, tables};
 
 fn load() -> Database {
     let mut database = Database::new();

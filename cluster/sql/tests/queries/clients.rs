@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
+use pyralog_fixtures::postgres::{Rows, Server};
+use pyralog_fixtures::query_database::Database;
 use pyralog_sql::catalog::{Name, ObjectId, SystemRows};
 use pyralog_sql::query::{self, Limits, ResultColumn, parse};
 use pyralog_sql::{Environment, SqlType, SystemCatalog, SystemRelation, VirtualRelation};
@@ -20,9 +22,7 @@ use pyralog_types::{Datum, SqlError, SqlState};
 use serde_json::{Value, json};
 use sqlparser::ast::Statement;
 
-use crate::database::Database;
 use crate::recorded::is_same;
-use crate::server::{Rows, Server};
 
 /// Type and text of a result, or an SQLSTATE.
 type CallResult = Result<(SqlType, Option<String>), String>;

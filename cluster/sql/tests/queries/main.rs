@@ -5,10 +5,8 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod clients;
-mod database;
 mod generate;
 mod hostile;
 mod prepared;
 mod record;
 mod recorded;
-mod server;

@@ -2,11 +2,10 @@
 
 use std::thread;
 
+use pyralog_fixtures::query_database::Database;
 use pyralog_sql::SqlType;
 use pyralog_sql::query::{Limits, Prepared, prepare};
 use pyralog_types::{Datum, SqlError, SqlState};
-
-use crate::database::Database;
 
 const SCHEMA: &str =
     "create table accounts (id bigint primary key, owner text, balance numeric(12,2));

@@ -6,9 +6,8 @@
 
 use std::path::PathBuf;
 
+use pyralog_fixtures::postgres::Server;
 use serde_json::Value;
-
-use crate::server::Server;
 
 pub(crate) fn folder() -> PathBuf {
     PathBuf::from("testdata/queries")

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use pyralog_fixtures::query_database::Database;
 use serde_json::{Value, json};
 
-use crate::database::Database;
 use crate::record::{files, split};
 
 /// Reports whether the rows must come in the recorded order.

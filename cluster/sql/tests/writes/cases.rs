@@ -7,10 +7,10 @@ use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 
+use pyralog_fixtures::session_database::{Answer, Database, Mode};
 use pyralog_types::SqlError;
 use serde_json::{Value, json};
 
-use crate::database::{Answer, Database, Mode};
 use crate::oracle::ask;
 
 /// Statements with other answers than PostgreSQL's, and the reasons.

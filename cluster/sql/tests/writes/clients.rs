@@ -11,8 +11,9 @@
 
 use std::path::PathBuf;
 
+use pyralog_fixtures::session_database::Database;
+
 use crate::cases::{is_same, to_json};
-use crate::database::Database;
 use crate::oracle::ask;
 
 /// Words with which the statements begin that are checked.

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use crate::database::Mode;
+use pyralog_fixtures::session_database::Mode;
+
 use crate::random::Random;
 use crate::sessions::Sessions;
 

@@ -7,11 +7,9 @@
 
 mod cases;
 mod clients;
-mod database;
 mod generate;
 mod mixed;
 mod oracle;
-mod partition;
 mod random;
 mod session;
 mod sessions;

@@ -13,7 +13,8 @@ mod expression;
 mod query;
 mod write;
 
-use crate::database::Mode;
+use pyralog_fixtures::session_database::Mode;
+
 use crate::random::Random;
 use crate::sessions::Sessions;
 use expression::{Scope, kinds, literal, type_name};

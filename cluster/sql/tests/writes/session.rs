@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use pyralog_fixtures::session_database::Database;
 use pyralog_sql::query::Limits;
 use pyralog_sql::{
     LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
@@ -9,8 +10,6 @@ use pyralog_sql::{
 };
 use pyralog_types::Datum;
 use pyralog_types::command::TableId;
-
-use crate::database::Database;
 
 fn database(statements: &[&str]) -> Database {
     let mut database = Database::new();

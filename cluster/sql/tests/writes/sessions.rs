@@ -16,11 +16,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
+use pyralog_fixtures::session_database::{Database, Mode};
 use pyralog_kit::scaled;
 use serde_json::Value;
 
 use crate::cases::to_json;
-use crate::database::{Database, Mode};
 use crate::oracle::ask_in;
 
 /// Characters of values that are recorded as they are.

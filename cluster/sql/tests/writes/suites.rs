@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
+use pyralog_fixtures::session_database::{Answer, Database, Mode};
 use pyralog_types::{ColumnType, NumericModifier};
 
-use crate::database::{Answer, Database, Mode};
 use crate::sessions::in_parallel;
 use file::{Expected, ExpectedRows, Order, Record, parse};
 

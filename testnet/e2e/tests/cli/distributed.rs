@@ -5,14 +5,12 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures::SinkExt as _;
+use pyralog_fixtures::tpch;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio_postgres::{AsyncMessage, Client, NoTls, SimpleQueryMessage};
 
 use crate::cluster::{Cluster, TIMEOUT, client_config};
-
-#[path = "../../../../cluster/query/tests/engines/tpch_data.rs"]
-mod tpch_data;
 
 /// Session that distributes its queries whenever it can.
 struct Session {
@@ -93,8 +91,8 @@ async fn tpch_queries_have_the_rows_of_postgresql_while_members_fail() {
     let leader = cluster.leader();
     let [coordinator, worker] = [1, 2].map(|distance| (leader + distance) % 3);
     let import = Session::open(&cluster, leader).await;
-    import.execute(&tpch_data::read("schema.sql")).await;
-    for (table, lines) in tpch_data::tables() {
+    import.execute(&tpch::read("schema.sql")).await;
+    for (table, lines) in tpch::tables() {
         for lines in lines.chunks(5_000) {
             let copy = format!("COPY {table} FROM STDIN WITH (DELIMITER '|')");
             let mut sink = Box::pin(import.client.copy_in(&copy).await.unwrap());
@@ -102,7 +100,7 @@ async fn tpch_queries_have_the_rows_of_postgresql_while_members_fail() {
             sink.as_mut().finish().await.unwrap();
         }
     }
-    let (queries, answers) = (tpch_data::queries(), tpch_data::read("answers.txt"));
+    let (queries, answers) = (tpch::queries(), tpch::read("answers.txt"));
     let answers: Vec<Value> = answers
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())

@@ -26,8 +26,8 @@ mod violation;
 mod workspace;
 
 pub use rules::{
-    clippy_bans, direction, links, lints, machine_paths, module_docs, orphans, public_integers,
-    shared_build, versions,
+    clippy_bans, direction, links, lints, machine_paths, module_docs, orphans, path_attributes,
+    public_integers, shared_build, versions,
 };
 pub use tree::Tree;
 pub use violation::Violation;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use syn::visit::{self, Visit};
-use syn::{Expr, ExprLit, File, ItemMod, Lit, Meta};
+use syn::{File, ItemMod};
 use toml::de::DeTable;
 
 use crate::test_code::is_test_only;
@@ -161,7 +161,6 @@ struct Declarations {
 struct ModDeclaration {
     inline_modules: Vec<String>,
     name: String,
-    path: Option<String>,
     is_test_only: bool,
 }
 
@@ -172,7 +171,6 @@ impl<'file> Visit<'file> for Declarations {
             self.found.push(ModDeclaration {
                 inline_modules: self.inline_modules.clone(),
                 name: module.ident.to_string(),
-                path: path_attribute(module),
                 is_test_only: is_test_only || self.test_depth > 0,
             });
             return;
@@ -196,12 +194,6 @@ impl ModDeclaration {
             paths::without_extension(&parent.path)
         };
         let inner = self.inline_modules.join("/");
-        if let Some(path) = &self.path {
-            let base = if inner.is_empty() { folder } else { own_folder };
-            return paths::join(base, &format!("{inner}/{path}"))
-                .into_iter()
-                .collect();
-        }
         ["{}.rs", "{}/mod.rs"]
             .iter()
             .filter_map(|shape| {
@@ -210,20 +202,4 @@ impl ModDeclaration {
             })
             .collect()
     }
-}
-
-fn path_attribute(module: &ItemMod) -> Option<String> {
-    module
-        .attrs
-        .iter()
-        .find_map(|attribute| match &attribute.meta {
-            Meta::NameValue(pair) if pair.path.is_ident("path") => match &pair.value {
-                Expr::Lit(ExprLit {
-                    lit: Lit::Str(path),
-                    ..
-                }) => Some(path.value()),
-                _ => None,
-            },
-            _ => None,
-        })
 }

@@ -7,6 +7,7 @@ pub mod lints;
 pub mod machine_paths;
 pub mod module_docs;
 pub mod orphans;
+pub mod path_attributes;
 pub mod public_integers;
 pub mod shared_build;
 pub mod versions;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use pyralog_tidy::{
     Tree, Violation, clippy_bans, direction, links, lints, machine_paths, module_docs, orphans,
-    public_integers, shared_build, versions,
+    path_attributes, public_integers, shared_build, versions,
 };
 
 static REPOSITORY: LazyLock<Tree> = LazyLock::new(|| {
@@ -67,6 +67,11 @@ fn manifests_inherit_lints_and_license() {
 #[test]
 fn files_are_compiled() {
     assert_kept(orphans::check);
+}
+
+#[test]
+fn modules_have_no_path_attribute() {
+    assert_kept(path_attributes::check);
 }
 
 #[test]

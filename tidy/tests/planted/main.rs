@@ -10,6 +10,7 @@ mod lints;
 mod machine_paths;
 mod module_docs;
 mod orphans;
+mod path_attributes;
 mod public_integers;
 mod shared_build;
 mod versions;
@@ -24,6 +25,7 @@ const RULES: &[Rule] = &[
     pyralog_tidy::machine_paths::check,
     pyralog_tidy::module_docs::check,
     pyralog_tidy::orphans::check,
+    pyralog_tidy::path_attributes::check,
     pyralog_tidy::public_integers::check,
     pyralog_tidy::shared_build::check,
     versions::check,
@@ -41,6 +43,7 @@ fn invalid_rust_file_is_reported() {
     let tree = tree_with("primitives/src/height.rs", "//! Heights.\nfn {");
     for rule in [
         pyralog_tidy::orphans::check,
+        pyralog_tidy::path_attributes::check,
         pyralog_tidy::public_integers::check,
     ] {
         assert_found(rule, &tree, "primitives/src/height.rs:2", "not Rust");

@@ -56,10 +56,6 @@ fn declarations_resolve_like_in_the_compiler() {
             "primitives/src/height/tests.rs",
         ),
         (
-            (height, "#[path = \"height_tests.rs\"] mod tests;"),
-            "primitives/src/height_tests.rs",
-        ),
-        (
             (height, "mod a { mod b { mod deep; } }"),
             "primitives/src/height/a/b/deep.rs",
         ),
@@ -68,10 +64,7 @@ fn declarations_resolve_like_in_the_compiler() {
             ("cli/src/bin/tool/main.rs", "mod part;"),
             "cli/src/bin/tool/part.rs",
         ),
-        (
-            ("cli/build.rs", "#[path = \"src/shared.rs\"] mod shared;"),
-            "cli/src/shared.rs",
-        ),
+        (("cli/build.rs", "mod shared;"), "cli/shared.rs"),
     ] {
         assert_clean(orphans::check, &with_module(from, to));
     }

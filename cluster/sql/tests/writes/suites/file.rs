@@ -1,7 +1,7 @@
 //! Parser of sqllogictest files.
 //!
-//! The crate `sqllogictest` has one too. As a dependency it would enable features of `regex`, so
-//! that regular expressions would match other characters in tests than in the product.
+//! The crate `sqllogictest` has one too, but it refuses a comment after `skipif` and `onlyif`, which
+//! SQLite's files have. It would also enable features of `rand` and `md-5` in every build.
 
 /// Names of PostgreSQL behind `onlyif` and `skipif`.
 const LABELS: &[&str] = &["postgres", "postgresql"];

@@ -1,12 +1,12 @@
 //! Order of joins, and columns that nobody needs.
 //!
-//! Inner joins next to each other are one group of relations. The pair with the fewest estimated rows
-//! is joined first, again and again, until one relation is left.
+//! Inner joins next to each other are one group of relations. [`join_order`] chooses their order.
 
 use pyralog_sql::columnar::{Join, JoinKind, Operation, Relation, Scalar, Step};
+use pyralog_sql::estimate::{JoinInput, join_order};
 
 use crate::error::Failure;
-use crate::estimate::{Estimate, Estimator, joined};
+use crate::estimate::Estimator;
 use crate::expression::for_each_column;
 use crate::or_clauses::extract_filter;
 
@@ -19,15 +19,6 @@ struct Leaf {
     relation: Relation,
     /// Position in the row of the group for each column.
     columns: Vec<usize>,
-}
-
-/// Two relations of a group that can be joined.
-struct Pair {
-    cost: f64,
-    one: usize,
-    two: usize,
-    keys: Vec<(usize, usize)>,
-    estimate: Estimate,
 }
 
 /// Inner joins with their conditions over the row of the group.
@@ -181,40 +172,6 @@ pub(crate) fn order_joins(
     Ok(Relation { columns, step })
 }
 
-/// Returns the pair of relations whose join is estimated to cost least.
-fn cheapest_pair(
-    keys_of_group: &[(usize, usize)],
-    leaves: &[Leaf],
-    estimates: &[Estimate],
-) -> Option<Pair> {
-    let mut best: Option<Pair> = None;
-    for one in 0..leaves.len() {
-        for two in one + 1..leaves.len() {
-            let keys = keys_between(keys_of_group, &leaves[one], &leaves[two]);
-            if keys.is_empty() {
-                continue;
-            }
-            let (left, right) = keys.iter().copied().unzip();
-            let estimate = joined(
-                (&leaves[one].relation, estimates[one], left),
-                (&leaves[two].relation, estimates[two], right),
-            );
-            // The smaller side is kept in memory.
-            let cost = estimate.rows + estimates[one].rows.min(estimates[two].rows);
-            if best.as_ref().is_none_or(|best| cost < best.cost) {
-                best = Some(Pair {
-                    cost,
-                    one,
-                    two,
-                    keys,
-                    estimate,
-                });
-            }
-        }
-    }
-    best
-}
-
 /// Joins the relations of a group, and returns the wanted columns.
 fn join_group(
     mut group: Group,
@@ -241,21 +198,26 @@ fn join_group(
             relation.filter(condition);
         }
     }
-    let mut estimates = Vec::new();
+    let mut inputs = Vec::new();
     for leaf in &leaves {
-        estimates.push(estimator.estimate(&leaf.relation)?);
+        inputs.push(JoinInput {
+            estimate: estimator.estimate(&leaf.relation)?,
+            width: leaf.columns.len(),
+        });
     }
-    while leaves.len() > 1 {
-        let Pair {
-            one,
-            two,
-            keys,
-            estimate,
-            ..
-        } = cheapest_pair(&group.keys, &leaves, &estimates).ok_or(Failure::Unsupported)?;
-        let (right, left) = (leaves.remove(two), leaves.remove(one));
-        estimates.remove(two);
-        estimates.remove(one);
+    let equalities: Vec<_> = group
+        .keys
+        .iter()
+        .map(|&(one, two)| vec![one, two])
+        .collect();
+    let mut leaves: Vec<_> = leaves.into_iter().map(Some).collect();
+    for pair in join_order(inputs, &equalities) {
+        let [left, right] =
+            pair.map(|side| leaves[side].take().expect("a relation is joined once"));
+        let keys = keys_between(&group.keys, &left, &right);
+        if keys.is_empty() {
+            return Err(Failure::Unsupported);
+        }
         let columns = [left.columns, right.columns].concat();
         let kinds = [&*left.relation.columns, &*right.relation.columns].concat();
         let join = Join {
@@ -282,18 +244,11 @@ fn join_group(
             for_each_column(&mut condition, &mut |column| {
                 *column = position(&columns, *column);
             });
-            relation = Relation {
-                columns: relation.columns.clone(),
-                step: Step::Filter {
-                    input: Box::new(relation),
-                    condition,
-                },
-            };
+            relation.filter(condition);
         }
-        leaves.push(Leaf { relation, columns });
-        estimates.push(estimate);
+        leaves.push(Some(Leaf { relation, columns }));
     }
-    let joined = leaves.pop().ok_or(Failure::Unsupported)?;
+    let joined = leaves.pop().flatten().ok_or(Failure::Unsupported)?;
     let expressions = wanted.iter().map(|column| {
         let column = position(&joined.columns, *column);
         Scalar {

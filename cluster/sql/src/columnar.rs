@@ -19,6 +19,7 @@
 
 mod aggregate;
 mod encoding;
+mod estimate;
 mod join;
 mod kind;
 mod lower;

@@ -6,6 +6,7 @@
 //! | [`expression`] | finds types, functions and operators, and evaluates them |
 //! | [`query`] | prepares queries and runs them over a [`Storage`](pyralog_types::storage::Storage) |
 //! | [`columnar`] | translates queries for an engine that reads columns |
+//! | [`estimate`] | estimates rows and orders joins, for both engines |
 //! | [`shared`] | executes the commands of databases that a chain orders |
 //! | [`deparse`] | shows stored expressions and queries as PostgreSQL does |
 //!
@@ -18,6 +19,7 @@ pub mod catalog;
 pub mod columnar;
 pub mod definition;
 pub mod deparse;
+pub mod estimate;
 pub mod expression;
 mod position;
 mod privilege;

@@ -1,7 +1,8 @@
-//! Estimates of the number of rows, from the kinds of conditions alone.
+//! Estimates of the rows of a [`Plan`], from assumed sizes of the tables.
 
 use pyralog_types::Datum;
 
+use crate::estimate::{Condition, ConditionKind, Estimate};
 use crate::expression::Expression;
 use crate::query::execute::key_columns;
 use crate::query::plan::{Access, Bounds, JoinKind, Plan, SetOperator};
@@ -12,14 +13,20 @@ const TABLE_ROWS: f64 = 10_000.0;
 const SYSTEM_ROWS: f64 = 3_000.0;
 const FOUND_SYSTEM_ROWS: f64 = 5.0;
 
-/// Returns the share of rows that conditions leave.
-fn share(filter: Option<&Expression>) -> f64 {
-    match filter {
-        None => 1.0,
-        Some(Expression::And(parts)) => parts.iter().map(|part| share(Some(part))).product(),
-        Some(Expression::Compare(crate::expression::Comparison::Equal, _)) => 0.05,
-        Some(_) => 0.5,
+impl Condition for Expression {
+    fn condition_kind(&self) -> ConditionKind<'_, Self> {
+        match self {
+            Self::And(parts) => ConditionKind::And(parts),
+            Self::Or(parts) => ConditionKind::Or(parts),
+            Self::Not(part) => ConditionKind::Not(part),
+            Self::Compare(comparison, _) => ConditionKind::Compare(*comparison),
+            _ => ConditionKind::Other,
+        }
     }
+}
+
+fn selectivity(filter: Option<&Expression>) -> f64 {
+    filter.map_or(1.0, Condition::selectivity)
 }
 
 fn bounded_rows(bounds: &Bounds, key_count: usize, is_unique: bool) -> f64 {
@@ -36,6 +43,10 @@ fn bounded_rows(bounds: &Bounds, key_count: usize, is_unique: bool) -> f64 {
     (TABLE_ROWS * equal * any * range).max(1.0)
 }
 
+pub(super) fn estimate(plan: &Plan) -> Estimate {
+    Estimate::assumed(rows(plan))
+}
+
 /// Estimates the number of rows of a step.
 pub(super) fn rows(plan: &Plan) -> f64 {
     match plan {
@@ -47,10 +58,10 @@ pub(super) fn rows(plan: &Plan) -> f64 {
                 Access::Rows(bounds) => bounded_rows(bounds, count, true),
                 Access::Index(index, bounds) => bounded_rows(bounds, count, index.is_unique),
             };
-            rows * share(scan.filter.as_ref())
+            rows * selectivity(scan.filter.as_ref())
         }
         Plan::VirtualScan(scan) if scan.lookups.is_empty() => {
-            SYSTEM_ROWS * share(scan.filter.as_ref())
+            SYSTEM_ROWS * selectivity(scan.filter.as_ref())
         }
         Plan::VirtualScan(_) => FOUND_SYSTEM_ROWS,
         Plan::FunctionScan(_) => 20.0,
@@ -58,36 +69,34 @@ pub(super) fn rows(plan: &Plan) -> f64 {
         Plan::With(with) => rows(&with.body),
         Plan::Counted(counted) => rows(&counted.input),
         Plan::Analyze(step) => rows(&step.input),
-        Plan::Filter(filter) => rows(&filter.input) * share(Some(&filter.condition)),
+        Plan::Filter(filter) => rows(&filter.input) * filter.condition.selectivity(),
         Plan::Project(project) => rows(&project.input),
         Plan::ProjectSet(set) => rows(&set.input) * 10.0,
         Plan::Join(join) => {
-            let (left, right) = (rows(&join.left), rows(&join.right));
+            let (left, right) = (estimate(&join.left), estimate(&join.right));
             let pairs = if join.captures.is_some() {
-                left * right
+                Estimate::assumed(left.rows * right.rows)
             } else if join.keys.is_empty() {
-                left * right * share(join.condition.as_ref())
+                Estimate::assumed(left.rows * right.rows * selectivity(join.condition.as_ref()))
             } else {
-                left.max(right)
+                left.join(&right, &[])
             };
             if join.kind == JoinKind::Inner {
-                pairs
+                pairs.rows
             } else {
-                pairs.max(left)
+                pairs.keep_left(&left).rows
             }
         }
-        Plan::Aggregate(step) if step.keys.is_empty() => 1.0,
-        Plan::Aggregate(step) => rows(&step.input) * 0.2,
+        Plan::Aggregate(step) => estimate(&step.input).aggregate(step.keys.len()).rows,
         Plan::Window(step) => rows(&step.input),
         Plan::Sort(sort) => rows(&sort.input),
         Plan::Distinct(distinct) => rows(&distinct.input) * 0.5,
         Plan::Limit(limit) => {
-            let input = rows(&limit.input);
-            match &limit.limit {
-                #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
-                Some(Expression::Constant(Datum::Int8(count))) => input.min(*count as f64),
-                _ => input,
-            }
+            let count = match &limit.limit {
+                Some(Expression::Constant(Datum::Int8(count))) => usize::try_from(*count).ok(),
+                _ => None,
+            };
+            estimate(&limit.input).limit(count).rows
         }
         Plan::SetOperation(operation) => {
             let (left, right) = (rows(&operation.left), rows(&operation.right));

@@ -1,12 +1,13 @@
 //! Order and method of joins.
 //!
-//! Inner joins next to each other are one group of relations with conditions. The group begins with
-//! the relation that is estimated to have the fewest rows; each step adds one that a condition
-//! connects. If few rows meet a table that has a fitting key or index, it is looked up for each row.
+//! Inner joins next to each other are one group of relations with conditions. [`join_order`] chooses
+//! their order. If few rows meet a table that has a fitting key or index, it is looked up for each row.
 
 use std::sync::Arc;
 
-use super::{estimate, filter, push, uses_only};
+use super::estimate::{estimate, rows};
+use super::{filter, push, uses_only};
+use crate::estimate::{JoinInput, join_order};
 use crate::expression::{Comparison, Expression};
 use crate::query::plan::{Join, JoinKind, Plan};
 
@@ -19,7 +20,6 @@ struct Leaf {
     /// First column in the row of the group.
     offset: usize,
     width: usize,
-    rows: f64,
 }
 
 impl Leaf {
@@ -120,7 +120,6 @@ fn flatten(plan: Plan, offset: usize, leaves: &mut Vec<Leaf>, conditions: &mut V
             width: plan.width(),
             plan,
             table: None,
-            rows: 0.0,
         }),
     }
 }
@@ -183,33 +182,17 @@ fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
         let plan = std::mem::replace(&mut leaf.plan, Plan::one_row());
         leaf.table = is_table(&plan).then(|| (plan.clone(), own.clone()));
         leaf.plan = push(plan, own);
-        leaf.rows = estimate::rows(&leaf.plan);
     }
     let total: usize = leaves.iter().map(|leaf| leaf.width).sum();
-    let first = smallest(&leaves, |_| true);
-    let first = leaves.remove(first);
+    let mut leaves = in_join_order(leaves, &waiting);
+    let first = leaves.next().expect("a join has two sides");
     // Position of each column of the group in the current row.
     let mut places: Vec<Option<usize>> = vec![None; total];
     for column in 0..first.width {
         places[first.offset + column] = Some(column);
     }
     let mut plan = first.plan;
-    while !leaves.is_empty() {
-        let is_connected = |leaf: &Leaf| {
-            waiting.iter().any(|condition| {
-                let mut has_leaf = false;
-                let mut has_placed = false;
-                let is_valid = uses_only(condition, |column| {
-                    leaf.contains(column) || places[column].is_some()
-                });
-                condition.for_each_column(&mut |column| {
-                    has_leaf |= leaf.contains(column);
-                    has_placed |= places[column].is_some();
-                });
-                is_valid && has_leaf && has_placed && is_equality(condition)
-            })
-        };
-        let next = leaves.remove(smallest(&leaves, is_connected));
+    for next in leaves {
         let width = plan.width();
         for column in 0..next.width {
             places[next.offset + column] = Some(width + column);
@@ -240,18 +223,28 @@ fn is_table(plan: &Plan) -> bool {
     matches!(plan, Plan::Scan(_) | Plan::VirtualScan(_))
 }
 
-fn is_equality(condition: &Expression) -> bool {
-    matches!(condition, Expression::Compare(Comparison::Equal, _))
-}
-
-/// Returns the position of the smallest relation; of those that are preferred, if there are any.
-fn smallest(leaves: &[Leaf], is_preferred: impl Fn(&Leaf) -> bool) -> usize {
-    let ranked = leaves.iter().enumerate();
-    let best = ranked.min_by(|(_, one), (_, two)| {
-        let order = is_preferred(two).cmp(&is_preferred(one));
-        order.then_with(|| one.rows.total_cmp(&two.rows))
+/// Returns the relations in the order in which they are joined.
+fn in_join_order(
+    leaves: Vec<Leaf>,
+    conditions: &[Expression],
+) -> impl Iterator<Item = Leaf> + use<> {
+    let inputs = leaves.iter().map(|leaf| JoinInput {
+        estimate: estimate(&leaf.plan),
+        width: leaf.width,
     });
-    best.map_or(0, |(position, _)| position)
+    let equalities: Vec<_> = conditions
+        .iter()
+        .filter(|condition| matches!(condition, Expression::Compare(Comparison::Equal, _)))
+        .map(|condition| {
+            let mut columns = Vec::new();
+            condition.for_each_column(&mut |column| columns.push(column));
+            columns
+        })
+        .collect();
+    let joins = join_order(inputs.collect(), &equalities);
+    // The tree is left-deep, so its inputs appear in their order. Higher numbers are results of joins.
+    let mut leaves: Vec<_> = leaves.into_iter().map(Some).collect();
+    (joins.into_iter().flatten()).filter_map(move |number| leaves.get_mut(number)?.take())
 }
 
 /// Joins a relation to those before it.
@@ -273,7 +266,7 @@ fn join_next(
     ) {
         return found;
     }
-    if estimate::rows(&plan) >= next.rows {
+    if rows(&plan) >= rows(&next.plan) {
         return Plan::Join(Arc::new(Join {
             kind: JoinKind::Inner,
             left: plan,
@@ -335,9 +328,9 @@ fn lookup_join(
         conditions.push(Expression::Compare(Comparison::Equal, operands));
     }
     let looked_up = push(table.clone(), conditions);
-    let (left_rows, found_rows) = (estimate::rows(left), estimate::rows(&looked_up));
+    let (left_rows, found_rows) = (rows(left), rows(&looked_up));
     // A search costs about as much as to read some rows.
-    let is_better = left_rows * (found_rows + 4.0) < estimate::rows(right);
+    let is_better = left_rows * (found_rows + 4.0) < rows(right);
     is_better.then(|| {
         Plan::Join(Arc::new(Join {
             kind,

@@ -283,7 +283,8 @@ impl Planner<'_> {
     /// Joins each row of the left side with the only one of the right side.
     fn cross_join(
         &mut self,
-        (left, right): (Relation, Relation),
+        left: Relation,
+        right: Relation,
         left_filters: Vec<ColumnFilter>,
         condition: Option<Scalar>,
     ) -> Result<Plan, Failure> {
@@ -315,7 +316,7 @@ impl Planner<'_> {
             condition,
         } = join;
         if keys.is_empty() {
-            return self.cross_join((left, right), left_filters, condition);
+            return self.cross_join(left, right, left_filters, condition);
         }
         let (left_estimate, right_estimate) = (
             self.estimator.estimate(&left)?,
@@ -369,17 +370,13 @@ impl Planner<'_> {
             (JoinKind::Anti, false) => JoinType::LeftAnti,
             (JoinKind::Anti, true) => JoinType::RightAnti,
         };
-        let columns = keys.iter().map(|(one, two)| {
-            (
-                to_column(*one, &left.schema()),
-                to_column(*two, &right.schema()),
-            )
-        });
-        let (left_keys, right_keys): (Vec<_>, Vec<_>) = columns.unzip();
-        let filter = condition.map(|condition| {
-            let schemas = (&left.schema(), &right.schema());
-            join_filter(condition, schemas, is_swapped, &self.canceled)
-        });
+        let (left_schema, right_schema) = (left.schema(), right.schema());
+        let (left_keys, right_keys): (Vec<_>, Vec<_>) = keys
+            .iter()
+            .map(|&(one, two)| (to_column(one, &left_schema), to_column(two, &right_schema)))
+            .unzip();
+        let filter = condition
+            .map(|own| join_filter(own, &left_schema, &right_schema, is_swapped, &self.canceled));
         let (build, build_keys, probe, probe_keys) = if is_swapped {
             (right, right_keys, left, left_keys)
         } else {
@@ -429,7 +426,8 @@ fn add_dynamic_filters(
 /// Returns a condition over the columns of both sides.
 fn join_filter(
     mut condition: Scalar,
-    (left, right): (&SchemaRef, &SchemaRef),
+    left: &SchemaRef,
+    right: &SchemaRef,
     is_swapped: bool,
     canceled: &Canceled,
 ) -> JoinFilter {

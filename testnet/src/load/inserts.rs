@@ -66,7 +66,8 @@ impl InsertTable {
         let mut empty = MemoryDatabase::new(name.clone(), BTreeMap::new())?;
         empty
             .apply(
-                (sender, TimestampMs::new(0)),
+                sender,
+                TimestampMs::new(0),
                 &command.encode(),
                 CREATE_COMPUTE,
             )

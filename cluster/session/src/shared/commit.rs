@@ -220,9 +220,9 @@ impl ClientSession {
             return Err(serialization_failure("concurrent DDL").into());
         }
         let state = &latest.rows.shared().expect("the database is shared").state;
-        let conditions = (latest.catalog.version, reads.into_iter().collect());
+        let (version, reads) = (latest.catalog.version, reads.into_iter().collect());
         self.run(&catalog, &latest.rows, |environment, _| {
-            build_commit(&writes, conditions, environment, state)
+            build_commit(&writes, version, reads, environment, state)
         })
     }
 

@@ -133,7 +133,7 @@ impl Context<'_> {
                 let opened = rows
                     .secret
                     .as_ref()
-                    .and_then(|secret| secret.open((key, *column), value));
+                    .and_then(|secret| secret.open(key, *column, value));
                 disclosures.push(opened.ok_or_else(|| {
                     let message = format!("this node cannot decrypt column \"{name}\" of the row");
                     SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)

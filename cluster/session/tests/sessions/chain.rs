@@ -163,7 +163,7 @@ impl SharedChain for Member {
             let sender = self.chain.keys[self.number].public_key().address();
             let mut state = self.chain.database.lock().unwrap();
             let Ok(effects) = state
-                .apply((sender, TimestampMs::new(0)), &command, compute)
+                .apply(sender, TimestampMs::new(0), &command, compute)
                 .1
             else {
                 return Ok(Submitted::Failed);

@@ -269,8 +269,10 @@ impl Change<'_> {
                 };
                 check_reference_types(
                     &constraint.name,
-                    (&table, &key.columns),
-                    (&parent, &key.referenced_columns),
+                    &table,
+                    &key.columns,
+                    &parent,
+                    &key.referenced_columns,
                 )?;
                 referrers.push((Arc::clone(&table), constraint.id));
             }

@@ -318,7 +318,7 @@ impl Change<'_> {
             );
             return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
         }
-        check_reference_types(name, (table, &columns), (&parent, &referenced))?;
+        check_reference_types(name, table, &columns, &parent, &referenced)?;
         Ok(ForeignKey {
             columns,
             referenced_table: parent.id,
@@ -487,8 +487,10 @@ fn check_immutable(bound: BoundExpression, place: &str) -> Result<(), SqlError> 
 /// Checks that columns can refer to others.
 pub(super) fn check_reference_types(
     name: &Name,
-    (table, columns): (&Table, &[ColumnPosition]),
-    (parent, referenced): (&Table, &[ColumnPosition]),
+    table: &Table,
+    columns: &[ColumnPosition],
+    parent: &Table,
+    referenced: &[ColumnPosition],
 ) -> Result<(), SqlError> {
     for (own, other) in columns.iter().zip(referenced) {
         let (own, other) = (

@@ -224,7 +224,7 @@ impl Change<'_> {
             let class = class.unwrap_or(ObjectClass::Relation);
             let wanted = self.wanted_privileges(privileges, target, object, class)?;
             let is_all = privileges.0.is_none();
-            self.change_object_privileges(object, (wanted, is_all), mode, &roles)?;
+            self.change_object_privileges(object, wanted, is_all, mode, &roles)?;
         }
         Ok(())
     }
@@ -287,7 +287,8 @@ impl Change<'_> {
     fn change_object_privileges(
         &mut self,
         object: ObjectId,
-        (wanted, is_all): (Privileges, bool),
+        wanted: Privileges,
+        is_all: bool,
         mode: GrantMode,
         grantees: &[Option<ObjectId>],
     ) -> Result<(), SqlError> {

@@ -62,7 +62,7 @@ impl Change<'_> {
                     self.check_role_admin(role)?;
                     for member in &members {
                         if *is_grant {
-                            self.add_member(role, *member, (*is_admin, grantor))?;
+                            self.add_member(role, *member, *is_admin, grantor)?;
                         } else {
                             self.remove_member(role, *member, *is_admin)?;
                         }
@@ -174,13 +174,13 @@ impl Change<'_> {
                     for group in groups {
                         let group = self.find_role(group)?;
                         self.check_role_admin(group)?;
-                        self.add_member(group, role, (false, self.role()))?;
+                        self.add_member(group, role, false, self.role())?;
                     }
                 }
                 RoleOption::Members(members, is_admin) => {
                     for member in members {
                         let member = self.find_role(member)?;
-                        self.add_member(role, member, (*is_admin, self.role()))?;
+                        self.add_member(role, member, *is_admin, self.role())?;
                     }
                 }
                 _ => {}
@@ -415,7 +415,8 @@ impl Change<'_> {
         &mut self,
         group: ObjectId,
         member: ObjectId,
-        (is_admin, grantor): (bool, ObjectId),
+        is_admin: bool,
+        grantor: ObjectId,
     ) -> Result<(), SqlError> {
         let invalid = |message| Err(SqlError::new(SqlState::INVALID_GRANT, message));
         let (group_name, member_name) = (

@@ -93,7 +93,7 @@ pub(crate) fn common_modifier(expressions: &[TypedExpression], common: &SqlType)
 }
 
 /// Returns the error for expressions without a common type.
-pub(crate) fn mismatch(construct: &str, (one, two): &(SqlType, SqlType)) -> SqlError {
+pub(crate) fn mismatch(construct: &str, one: &SqlType, two: &SqlType) -> SqlError {
     let message = format!("{construct} types {one} and {two} cannot be matched");
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
 }

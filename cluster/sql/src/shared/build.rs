@@ -59,7 +59,8 @@ pub fn build_create(
 /// changes, and the rows without them; `reader` has the same rows.
 pub fn build_commit(
     writes: &WriteSet,
-    (catalog_version, reads): (LeafCount, Vec<Read>),
+    catalog_version: LeafCount,
+    reads: Vec<Read>,
     environment: &Environment<'_>,
     reader: &dyn DatabaseReader,
 ) -> Result<Command, SqlError> {
@@ -145,7 +146,7 @@ impl RowBuilder<'_> {
                 .find(|(position, _)| position.get() == column);
             push_value(cell.filter(|_| readers.is_none()), &mut public);
             if let Some((_, role)) = readers.filter(|_| row.was_deleted || cell != old_cell) {
-                let value = cell.map(|cell| self.encrypt((&row.key, column), cell, *role));
+                let value = cell.map(|cell| self.encrypt(&row.key, column, cell, *role));
                 write.private.push((column, value.transpose()?));
             }
         }
@@ -155,7 +156,8 @@ impl RowBuilder<'_> {
 
     fn encrypt(
         &self,
-        position: (&[u8], u16),
+        key: &[u8],
+        column: u16,
         cell: &[u8],
         role: ObjectId,
     ) -> Result<EncryptedValue, SqlError> {
@@ -164,7 +166,8 @@ impl RowBuilder<'_> {
             half.copy_from_slice(&self.environment.session.random_bytes()?);
         }
         Ok(EncryptedValue::new(
-            position,
+            key,
+            column,
             cell,
             &self.readers(role)?,
             &secret,

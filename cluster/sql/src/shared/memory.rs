@@ -86,7 +86,8 @@ impl MemoryDatabase {
     /// Executes an encoded command in a block of its own, like [`execute`], and keeps its changes.
     pub fn apply(
         &mut self,
-        (sender, time): (Address, TimestampMs),
+        sender: Address,
+        time: TimestampMs,
         command: &[u8],
         compute_max: Compute,
     ) -> (Compute, Result<Effects, SqlError>) {
@@ -152,7 +153,7 @@ impl MemoryDatabase {
             ..environment
         };
         Ok((
-            build_commit(&writes, (first.version, Vec::new()), &environment, self)?,
+            build_commit(&writes, first.version, Vec::new(), &environment, self)?,
             rows,
         ))
     }

@@ -92,7 +92,8 @@ fn wrap(secret: &[u8; 32], shared: [u8; 32], ephemeral: [u8; 32], reader: Addres
 impl EncryptedValue {
     /// Encrypts the cell of a column in the row with this key. `secret` must be random.
     pub fn new(
-        (key, column): (&[u8], u16),
+        key: &[u8],
+        column: u16,
         cell: &[u8],
         readers: &[(Address, ReaderKey)],
         secret: &[u8; 32],
@@ -154,7 +155,7 @@ impl ReaderSecret {
     }
 
     /// Decrypts a value; `None` if it is not for this account, or does not match its commitment.
-    pub fn open(&self, (key, column): (&[u8], u16), value: &EncryptedValue) -> Option<Disclosure> {
+    pub fn open(&self, key: &[u8], column: u16, value: &EncryptedValue) -> Option<Disclosure> {
         let (_, wrapped) = value
             .readers
             .iter()
@@ -181,7 +182,7 @@ impl ReaderSecret {
                 .iter()
                 .find(|(position, _)| *position == column)?;
             let column_type = &table?.column(ColumnPosition::new(column))?.column_type;
-            let cell = self.open((key, column), value)?.cell;
+            let cell = self.open(key, column, value)?.cell;
             decode_cell(column_type, &cell).is_ok().then_some(cell)
         };
         let mut values = Vec::new();

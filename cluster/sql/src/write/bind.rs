@@ -456,7 +456,8 @@ fn bind_update(
         let (plan, returning) = bind_rows(
             context,
             &rules,
-            (&items, Privileges::UPDATE),
+            &items,
+            Privileges::UPDATE,
             update.condition.as_ref(),
             &update.returning,
             &mut |scope| {
@@ -503,7 +504,8 @@ fn bind_delete(
         let (plan, returning) = bind_rows(
             context,
             &rules,
-            (&items, Privileges::DELETE),
+            &items,
+            Privileges::DELETE,
             condition,
             &delete.returning,
             no_values,
@@ -547,7 +549,8 @@ type Returned = (BoundReturning, Option<Vec<OutputColumn>>);
 fn bind_rows(
     context: &Context<'_>,
     rules: &TableRules,
-    (items, needed): (&[TableWithJoins], Privileges),
+    items: &[TableWithJoins],
+    needed: Privileges,
     condition: Option<&Expr>,
     returning: &[sqlparser::ast::SelectItem],
     values: &mut dyn FnMut(&Scope<'_>) -> Result<Vec<Expression>, SqlError>,

@@ -76,7 +76,7 @@ fn freight(schema: &str) -> MemoryDatabase {
 }
 
 fn send(database: &mut MemoryDatabase, member: u8, command: &Command) -> Result<Outcome, SqlError> {
-    let (_, effects) = database.apply((account(member), TIME), &command.encode(), COMPUTE_MAX);
+    let (_, effects) = database.apply(account(member), TIME, &command.encode(), COMPUTE_MAX);
     effects.map(|effects| effects.outcome)
 }
 
@@ -391,7 +391,7 @@ fn huge_commands_end_within_their_compute() {
             vec![Step::Definition(Definition::new(text.to_owned()))],
         );
         let (compute, effects) =
-            database.apply((account(OWNER), TIME), &command.encode(), COMPUTE_MAX);
+            database.apply(account(OWNER), TIME, &command.encode(), COMPUTE_MAX);
         assert!(effects.is_err() && compute <= COMPUTE_MAX, "{text}");
     }
 }
@@ -405,7 +405,7 @@ fn check_validation_compute_is_linear_in_row_count() {
         let insert = format!("insert into t select generate_series(1, {count})");
         run(&mut database, OWNER, &insert).unwrap();
         let command = build(&database, OWNER, "alter table t add check (id > 0)").encode();
-        let (compute, effects) = database.apply((account(OWNER), TIME), &command, COMPUTE_MAX);
+        let (compute, effects) = database.apply(account(OWNER), TIME, &command, COMPUTE_MAX);
         effects.unwrap();
         compute.get()
     });
@@ -424,7 +424,7 @@ fn command_fails_exactly_below_its_compute() {
         let apply = |limit| {
             database
                 .clone()
-                .apply((account(OWNER), TIME), &command, Compute::new(limit))
+                .apply(account(OWNER), TIME, &command, Compute::new(limit))
         };
         let needed = apply(COMPUTE_MAX.get()).0.get();
         assert!(apply(needed).1.is_ok());
@@ -470,7 +470,7 @@ fn damaged_commands_keep_all_constraints() {
         }
         let mut changed = database.clone();
         if changed
-            .apply((account(OWNER), TIME), &command, COMPUTE_MAX)
+            .apply(account(OWNER), TIME, &command, COMPUTE_MAX)
             .1
             .is_ok()
         {
@@ -590,12 +590,9 @@ fn private_value_is_readable_only_by_its_role() {
         .private
         .remove(0);
     assert!(has_value(
-        &secret(READER)
-            .open((&row.key, column), &value)
-            .unwrap()
-            .cell
+        &secret(READER).open(&row.key, column, &value).unwrap().cell
     ));
-    assert_eq!(secret(WRITER).open((&row.key, column), &value), None);
+    assert_eq!(secret(WRITER).open(&row.key, column, &value), None);
 
     let other = rows(&build(
         &database,
@@ -604,7 +601,7 @@ fn private_value_is_readable_only_by_its_role() {
     ))
     .remove(0);
     assert_eq!(
-        secret(READER).open((&other.key, column), &value),
+        secret(READER).open(&other.key, column, &value),
         None,
         "the value is bound to its row"
     );
@@ -683,7 +680,7 @@ fn regular_expression_in_a_check_is_affordable() {
         freight(r"create table t (code text primary key check (code ~ '^[A-Z]{4}\d{7}$'))");
     let command = build(&database, OWNER, "insert into t values ('MSKU1234567')").encode();
     database
-        .apply((account(OWNER), TIME), &command, Compute::new(200_000))
+        .apply(account(OWNER), TIME, &command, Compute::new(200_000))
         .1
         .unwrap();
 }

@@ -144,7 +144,7 @@ async fn four_members_share_a_database() {
 
 /// Returns a copy of the database after [`SCHEMA`].
 fn copy(schema: &str) -> MemoryDatabase {
-    let owner = (account(0).address(), TimestampMs::new(0));
+    let (owner, time) = (account(0).address(), TimestampMs::new(0));
     let mut members: Vec<_> = (0..MEMBER_COUNT)
         .map(|member| (consensus_key(member).public_key().address(), member))
         .collect();
@@ -154,12 +154,12 @@ fn copy(schema: &str) -> MemoryDatabase {
         .map(|(address, member)| (format!("m{member}"), address))
         .collect();
     let mut copy = MemoryDatabase::new(DATABASE, [].into()).unwrap();
-    let create = build_create(SchemaChanges::ByVote, owner.0, &members);
-    copy.apply(owner, &create.encode(), Compute::new(u64::MAX))
+    let create = build_create(SchemaChanges::ByVote, owner, &members);
+    copy.apply(owner, time, &create.encode(), Compute::new(u64::MAX))
         .1
         .unwrap();
-    let (define, _) = copy.run(owner.0, schema).unwrap();
-    copy.apply(owner, &define.encode(), Compute::new(u64::MAX))
+    let (define, _) = copy.run(owner, schema).unwrap();
+    copy.apply(owner, time, &define.encode(), Compute::new(u64::MAX))
         .1
         .unwrap();
     copy
@@ -184,7 +184,8 @@ async fn liar_is_refused(node: &Node) {
                   DROP CONSTRAINT boxes_tag_key, DROP CONSTRAINT boxes_port_fkey";
     let (change, _) = lax.run(owner, change).unwrap();
     lax.apply(
-        (owner, TimestampMs::new(0)),
+        owner,
+        TimestampMs::new(0),
         &change.encode(),
         Compute::new(u64::MAX),
     )

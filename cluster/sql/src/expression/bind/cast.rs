@@ -172,7 +172,7 @@ impl ExpressionBinder<'_> {
         construct: &str,
     ) -> Result<(Vec<Expression>, SqlType, TypeModifier), SqlError> {
         let types = values.iter().map(|value| &value.sql_type);
-        let common = common_type(types).map_err(|types| mismatch(construct, &types))?;
+        let common = common_type(types).map_err(|(one, two)| mismatch(construct, &one, &two))?;
         let modifier = common_modifier(&values, &common);
         let converted = values.into_iter().map(|value| {
             let from = value.sql_type.clone();

@@ -260,7 +260,7 @@ impl Past {
         version: &RowVersion<'_>,
         environment: &Environment<'_>,
     ) -> Result<Row, SqlError> {
-        decode(scan, self.layout(version), (key, version.row), environment)
+        decode(scan, self.layout(version), key, version.row, environment)
     }
 
     /// Returns a row at the version of the scan as a row of the scan.
@@ -272,14 +272,15 @@ impl Past {
         environment: &Environment<'_>,
     ) -> Result<Row, SqlError> {
         let layout = self.layouts.first().map(|(_, layout)| layout);
-        decode(scan, layout, (key, stored), environment)
+        decode(scan, layout, key, stored, environment)
     }
 }
 
 fn decode(
     scan: &Scan,
     layout: Option<&Layout>,
-    (key, stored): (&[u8], StoredRow<'_>),
+    key: &[u8],
+    stored: StoredRow<'_>,
     environment: &Environment<'_>,
 ) -> Result<Row, SqlError> {
     let columns = &scan.table.columns;
@@ -309,7 +310,8 @@ pub(super) fn sorted_rows(
     scan: &Scan,
     past: &Arc<Past>,
     outer: &Outer,
-    (environment, run): (&Environment<'_>, &Run),
+    environment: &Environment<'_>,
+    run: &Run,
 ) -> Result<(Vec<Row>, Reservation), SqlError> {
     let mut all = scan.clone();
     let (Access::Rows(bounds) | Access::Index(_, bounds)) = &scan.access;

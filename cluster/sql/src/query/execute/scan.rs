@@ -248,7 +248,7 @@ impl Cursor for ScanCursor {
                 let past = run.past(&self.scan, || Past::as_of(&self.scan, point, &evaluator))?;
                 if !past.has_same_keys {
                     let (mut rows, memory) =
-                        sorted_rows(&self.scan, &past, &outer, (environment, run))?;
+                        sorted_rows(&self.scan, &past, &outer, environment, run)?;
                     rows.reverse();
                     (self.rows, self.memory) = (rows, Some(memory));
                     self.targets = Some(Vec::new());

@@ -15,8 +15,18 @@ use crate::query::plan::{
 use crate::query::run::StepCounts;
 use crate::stack::with_step;
 
-/// Type of a step that reads a whole table, and the property with the name of the table.
-const TABLE_SCAN: (&str, &str) = ("Seq Scan", "Relation Name");
+/// Kind of a step that reads a relation.
+#[derive(Clone, Copy)]
+struct ScanKind {
+    node_type: &'static str,
+    /// Property with the name of the relation.
+    property: &'static str,
+}
+
+const TABLE_SCAN: ScanKind = ScanKind {
+    node_type: "Seq Scan",
+    property: "Relation Name",
+};
 
 /// State of explaining a statement.
 pub(crate) struct Explainer<'c> {
@@ -157,7 +167,10 @@ impl<'c> Explainer<'c> {
                 } else {
                     "CTE Scan"
                 };
-                let kind = (node_type, "CTE Name");
+                let kind = ScanKind {
+                    node_type,
+                    property: "CTE Name",
+                };
                 let (node, alias) = self.relation(kind, &scan.name, scan.alias.as_deref());
                 let columns = scan.columns.iter().map(|name| &**name);
                 (node, self.column_names(&alias, columns))
@@ -235,21 +248,15 @@ impl<'c> Explainer<'c> {
         }
     }
 
-    /// Creates a step that reads a relation, and returns the name for its columns. The kind has the
-    /// type of the step, and the property with the name of the relation.
-    fn relation(
-        &mut self,
-        (node_type, property): (&str, &'static str),
-        name: &str,
-        alias: Option<&str>,
-    ) -> (Node, String) {
-        let mut node = Node::new(node_type, Vec::new());
+    /// Creates a step that reads a relation, and returns the name for its columns.
+    fn relation(&mut self, kind: ScanKind, name: &str, alias: Option<&str>) -> (Node, String) {
+        let mut node = Node::new(kind.node_type, Vec::new());
         let own = self.relation_name(alias.unwrap_or(name));
         node.title = format!("{} on {}", node.title, quote_identifier(name));
         if own != name {
             node.title = format!("{} {}", node.title, quote_identifier(&own));
         }
-        node.names.push((property, name.to_owned()));
+        node.names.push((kind.property, name.to_owned()));
         node.names.push(("Alias", own.clone()));
         (node, own)
     }
@@ -285,16 +292,19 @@ impl<'c> Explainer<'c> {
         let is_whole = bounds.is_unlimited() && !bounds.is_backward;
         let index = index.filter(|_| !(is_whole && matches!(scan.access, Access::Rows(_))));
         let kind = if index.is_some() {
-            ("Index Scan", TABLE_SCAN.1)
+            ScanKind {
+                node_type: "Index Scan",
+                ..TABLE_SCAN
+            }
         } else {
             TABLE_SCAN
         };
         let (mut node, alias) = self.relation(kind, &table.name, scan.alias.as_deref());
         if let Some(index) = index {
             let direction = if bounds.is_backward { " Backward" } else { "" };
-            let rest = node.title[kind.0.len()..].to_owned();
+            let rest = node.title[kind.node_type.len()..].to_owned();
             let index_name = quote_identifier(&index);
-            node.title = format!("{}{direction} using {index_name}{rest}", kind.0);
+            node.title = format!("{}{direction} using {index_name}{rest}", kind.node_type);
             node.names.push(("Index Name", index));
         }
         let columns = table.columns.iter().map(|column| &*column.name);
@@ -375,7 +385,10 @@ impl<'c> Explainer<'c> {
             function = name;
             calls.insert(0, call);
         }
-        let kind = ("Function Scan", "Function Name");
+        let kind = ScanKind {
+            node_type: "Function Scan",
+            property: "Function Name",
+        };
         let (mut node, alias) = self.relation(kind, function, Some(&scan.alias));
         if self.options.is_verbose {
             node.add("Function Call", calls.join(", "));

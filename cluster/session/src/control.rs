@@ -6,7 +6,7 @@ use std::sync::Arc;
 use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
 use pyralog_pgwire::{Oid, Session as _, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
-use pyralog_sql::definition::discard_temporary;
+use pyralog_sql::ddl::discard_temporary;
 use pyralog_sql::query::datum_bytes;
 use pyralog_sql::write::{Savepoint, lock_tables, set_constraints};
 use pyralog_sql::{

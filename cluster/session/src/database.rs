@@ -24,7 +24,7 @@ use pyralog_pyramid::{
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::catalog::{Catalog, Name};
-use pyralog_sql::definition::load_catalog;
+use pyralog_sql::ddl::load_catalog;
 use pyralog_sql::query::{Limits, MemoryPool};
 use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};

@@ -17,7 +17,7 @@ use pyralog_pgwire::{Interrupt, Oid, Severity, SqlError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::text::encode_hex;
 use pyralog_sql::catalog::{Catalog, Name, Role};
-use pyralog_sql::definition::{add_temporary, drop_on_commit};
+use pyralog_sql::ddl::{add_temporary, drop_on_commit};
 use pyralog_sql::query::{Prepared as PreparedQuery, datum_bytes};
 use pyralog_sql::write::{LockState, RecordedStorage, RowLock, WriteSet, check_deferred};
 use pyralog_sql::{

@@ -17,7 +17,7 @@
 
 pub mod catalog;
 pub mod columnar;
-pub mod definition;
+pub mod ddl;
 pub mod deparse;
 pub mod estimate;
 pub mod expression;

@@ -31,7 +31,7 @@ use std::sync::Arc;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::catalog::Privileges;
-use crate::definition::define;
+use crate::ddl::define;
 use crate::expression::quote_identifier;
 use crate::privilege::{RelationAccess, check_accesses};
 use crate::query::{ExplainOptions, Limits, Prepared, ResultColumn, prepare_query};

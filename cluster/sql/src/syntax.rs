@@ -10,7 +10,7 @@
 
 mod alter;
 mod block;
-mod definition;
+mod ddl;
 mod lock;
 mod parser;
 mod role;
@@ -27,7 +27,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use self::parser::{Parser, parse_with};
 pub(crate) use self::{
     alter::{AlterSequence, AlterTable, AlterType, ColumnChange, LabelPosition, TableChange},
-    definition::{
+    ddl::{
         Choice, CommentTarget, CreateTableAs, CreateView, Definition, Drop, ObjectKind,
         SequenceOptions,
     },

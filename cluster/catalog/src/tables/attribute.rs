@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use pyralog_sql::catalog::{
     Catalog, Column, Generation, IndexTerm, ObjectId, Relation, Table, View,
 };
-use pyralog_sql::definition::{index_column_names, typed_default};
+use pyralog_sql::ddl::{index_column_names, typed_default};
 use pyralog_sql::query::{ResultColumn, prepare_view};
 use pyralog_sql::{Environment, SqlType, TypeModifier};
 use pyralog_types::{ColumnType, Datum, SqlError};

@@ -7,7 +7,7 @@ use pyralog_sql::catalog::{
     Catalog, ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, IndexTerm, ObjectId,
     ReferentialAction, Table,
 };
-use pyralog_sql::definition::expression_columns;
+use pyralog_sql::ddl::expression_columns;
 use pyralog_sql::{Environment, SqlType};
 use pyralog_types::{ColumnType, Datum, SqlError};
 

@@ -6,7 +6,7 @@ use pyralog_sql::Environment;
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, ConstraintKind, Generation, IndexTerm, ObjectId, Relation, Table,
 };
-use pyralog_sql::definition::{expression_columns, view_relations};
+use pyralog_sql::ddl::{expression_columns, view_relations};
 use pyralog_types::{ColumnType, Datum, SqlError};
 
 use super::attribute::default_text;

@@ -32,7 +32,7 @@ use super::state::{
     load_shared_catalog, read, system_key, table_of,
 };
 use crate::catalog::{Catalog, ColumnPosition, Name, ObjectId, Privileges, SearchPath, Table};
-use crate::definition::{load_catalog, schema_key};
+use crate::ddl::{load_catalog, schema_key};
 use crate::query::Run;
 use crate::query::limits::check_depth;
 use crate::session::{Environment, NoSystemRelations, Session};

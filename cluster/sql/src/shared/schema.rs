@@ -11,7 +11,7 @@ use crate::catalog::{
     Catalog, ColumnPosition, ConstraintKind, Generation, IndexTerm, ObjectId, Relation,
     RoleAttribute, Table,
 };
-use crate::definition::expression_columns;
+use crate::ddl::expression_columns;
 use crate::expression::convert::parse_text;
 use crate::expression::signature::{Function, Volatility};
 use crate::session::{Environment, Session};

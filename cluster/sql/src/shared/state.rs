@@ -22,7 +22,7 @@ use pyralog_types::storage::{KeyRange, Storage, StorageError, StoredRow};
 use super::command::SchemaChanges;
 use super::private::{EncryptedValue, ReaderSecret};
 use crate::catalog::{Catalog, ObjectId};
-use crate::definition::{load_catalog, schema_key};
+use crate::ddl::{load_catalog, schema_key};
 
 /// Table with the version of the database after the last change of each table.
 pub(super) const TABLE_VERSIONS: u32 = 8;

@@ -5,7 +5,7 @@ use sqlparser::ast::{DataType, Expr};
 use sqlparser::tokenizer::Token;
 
 use super::Node;
-use super::definition::{Definition, ObjectKind, SequenceOptions};
+use super::ddl::{Definition, ObjectKind, SequenceOptions};
 use super::parser::Parser;
 use super::role::{GrantTarget, RoleSpec, RoleStatement};
 use super::table::{ColumnSyntax, ConstraintSyntax, GenerationSyntax};

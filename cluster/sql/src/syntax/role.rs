@@ -5,7 +5,7 @@ use std::fmt;
 use pyralog_types::{SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-use super::definition::{Definition, ObjectKind};
+use super::ddl::{Definition, ObjectKind};
 use super::parser::Parser;
 use crate::catalog::{Name, ObjectName, Privileges, RoleAttribute};
 use crate::position::Locate as _;

@@ -4,7 +4,7 @@ use pyralog_types::SqlError;
 use sqlparser::ast::{DataType, Expr};
 use sqlparser::tokenizer::Token;
 
-use super::definition::SequenceOptions;
+use super::ddl::SequenceOptions;
 use super::parser::Parser;
 use crate::catalog::{Name, ObjectName, ReferentialAction};
 use crate::write::OnCommit;

@@ -15,7 +15,7 @@ use pyralog_types::{ColumnType, Datum, SqlError, SqlState, Timestamp, decode_cel
 use super::scan::{ScanCursor, corrupt, signer_datum};
 use super::{Outer, Row, collect};
 use crate::catalog::{Column, RowKey, Table};
-use crate::definition::{PastColumn, PastTable};
+use crate::ddl::{PastColumn, PastTable};
 use crate::expression::{CastContext, Evaluator, Expression, can_convert, convert_value};
 use crate::query::budget::Reservation;
 use crate::query::plan::{Access, Bounds, SYSTEM_COLUMN_COUNT, Scan};

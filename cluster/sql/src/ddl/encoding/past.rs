@@ -9,7 +9,7 @@ use pyralog_types::{ColumnType, Datum, SqlError, decode_cell};
 
 use super::{StoredDefinition, StoredTable, corrupt, load_type, to_positions};
 use crate::catalog::{Catalog, ColumnPosition, ObjectId};
-use crate::definition::rows::{RowId, RowKind};
+use crate::ddl::rows::{RowId, RowKind};
 
 /// Columns and key that a table had.
 #[derive(Clone, Debug)]

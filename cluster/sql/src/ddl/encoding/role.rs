@@ -11,7 +11,7 @@ use crate::catalog::{
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(in crate::definition) struct StoredRole {
+pub(in crate::ddl) struct StoredRole {
     name: String,
     attributes: u16,
     connection_limit: i32,
@@ -34,7 +34,7 @@ struct StoredMembership {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(in crate::definition) struct StoredAccess {
+pub(in crate::ddl) struct StoredAccess {
     owner: u32,
     grants: Option<Vec<StoredGrant>>,
 }
@@ -55,7 +55,7 @@ impl std::fmt::Debug for StoredPassword {
 }
 
 impl StoredDefinition {
-    pub(in crate::definition) fn of_role(role: &Role) -> Self {
+    pub(in crate::ddl) fn of_role(role: &Role) -> Self {
         let memberships = role.memberships.iter();
         let memberships = memberships.map(|(group, membership)| StoredMembership {
             role: group.get(),
@@ -74,7 +74,7 @@ impl StoredDefinition {
         })
     }
 
-    pub(in crate::definition) fn of_access(access: &Access) -> Self {
+    pub(in crate::ddl) fn of_access(access: &Access) -> Self {
         let store = |grant: &Grant| StoredGrant {
             grantee: grant.grantee.map(ObjectId::get),
             grantor: grant.grantor.get(),

@@ -11,7 +11,7 @@ use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
-use pyralog_sql::shared::{Command, CommandContext, DatabaseReader, execute};
+use pyralog_sql::shared::{CommandContext, DatabaseReader, SharedCommand, execute};
 use pyralog_types::SqlState;
 use pyralog_types::storage::{Direction, KeyRange, StorageError};
 
@@ -26,7 +26,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         database: &Name,
         command: &[u8],
     ) -> Result<Event, ActionFailure<R::Error>> {
-        if Command::is_create(command) {
+        if SharedCommand::is_create(command) {
             self.check_creator()?;
         }
         let context = CommandContext {

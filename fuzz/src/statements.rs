@@ -3,7 +3,7 @@
 //! The database is that of the tests of the SQL engine. It checks each command that a statement
 //! leads to, and the catalogue after it.
 
-use pyralog_fixtures::session_database::Database;
+use pyralog_fixtures::session_database::SessionDatabase;
 use pyralog_sql::query::Limits;
 
 /// Limits of a statement. Too low: much of the engine is not reached. Too high: few statements are
@@ -40,10 +40,10 @@ const RECORDED: [(&str, usize); 4] = [
 
 thread_local! {
     /// Databases with the schemas of [`RECORDED`], and an empty one.
-    static DATABASES: Vec<Database> = {
+    static DATABASES: Vec<SessionDatabase> = {
         let schemas = RECORDED.map(|(content, _)| split_schema(content).0);
         let databases = schemas.into_iter().chain([""]).map(|schema| {
-            let mut database = Database::new();
+            let mut database = SessionDatabase::new();
             let statements = schema.split(SEPARATOR).filter(|text| !text.is_empty());
             for statement in statements {
                 database.execute(statement).expect("the schema is right");
@@ -73,7 +73,7 @@ pub fn execute_statements(bytes: &[u8]) {
 }
 
 /// Returns the database that the first byte selects, and the statements of the other bytes.
-pub(crate) fn split_input(bytes: &[u8]) -> Option<(Database, impl Iterator<Item = &str>)> {
+pub(crate) fn split_input(bytes: &[u8]) -> Option<(SessionDatabase, impl Iterator<Item = &str>)> {
     let (number, text) = bytes.split_first()?;
     let text = std::str::from_utf8(text).ok()?;
     let database = DATABASES.with(|databases| {

@@ -11,7 +11,7 @@ use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, PublicKey, SecretKey,
     TransactionId,
 };
-use pyralog_sql::shared::{Command, ReaderSecret};
+use pyralog_sql::shared::{ReaderSecret, SharedCommand};
 use serde::Serialize;
 
 use super::json_file;
@@ -304,8 +304,9 @@ fn publish_key(
     let genesis = context.node()?.request(PyralogClient::node_status)?.genesis;
     let key = Signer::find(&sending.from, || context.keyring())?
         .unlock(sending.password_file(), context.console)?;
-    let command =
-        Command::PublishKey(ReaderSecret::derive(&key, genesis, database.as_str()).public_key());
+    let command = SharedCommand::PublishKey(
+        ReaderSecret::derive(&key, genesis, database.as_str()).public_key(),
+    );
     let action = Action::Sql {
         database: database.clone(),
         command: SqlCommand::new(command.encode()).expect("it is short"),

@@ -1,8 +1,8 @@
 //! Shared databases: the chain orders their transactions, and their rows are part of its state.
 //!
 //! ```text
-//! session    WriteSet ─ build_commit ─▶ Command ─ signed transaction ─▶ block
-//! each node  Command ─ execute ─▶ changes of the state
+//! session    WriteSet ─ build_commit ─▶ SharedCommand ─ signed transaction ─▶ block
+//! each node  SharedCommand ─ execute ─▶ changes of the state
 //! reader     state ─ SharedStorage ─▶ rows for statements
 //! ```
 //!
@@ -31,7 +31,7 @@ mod schema;
 mod state;
 
 pub use self::build::{build_commit, build_create};
-pub use self::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
+pub use self::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
 pub use self::execute::{
     CHANGE_BYTES_MAX, CHANGE_COUNT_MAX, CatalogCache, CommandContext, Effects, Outcome, execute,
 };

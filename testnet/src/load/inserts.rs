@@ -9,7 +9,7 @@ use pyralog_keys::{AccountIndex, development_key};
 use pyralog_primitives::action::{Action, Key, Name, SqlCommand};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Compute, TimestampMs};
-use pyralog_sql::shared::{Command, Definition, MemoryDatabase, Metadata, SchemaChanges};
+use pyralog_sql::shared::{Definition, MemoryDatabase, Metadata, SchemaChanges, SharedCommand};
 use pyralog_types::SqlError;
 
 use super::accounts::{Accounts, sign_with_compute};
@@ -37,7 +37,7 @@ pub(super) struct InsertTable {
     next_id: AtomicU64,
 }
 
-fn action(database: &Name, command: &Command) -> Action {
+fn action(database: &Name, command: &SharedCommand) -> Action {
     Action::Sql {
         database: database.clone(),
         command: SqlCommand::new(command.encode()).expect("it is short"),
@@ -54,7 +54,7 @@ impl InsertTable {
             .addresses()
             .into_iter()
             .map(|member| format!("CREATE USER {member}"));
-        let command = Command::Create {
+        let command = SharedCommand::Create {
             schema_changes: SchemaChanges::ByOwner,
             definitions: users
                 .chain(TABLE.map(str::to_owned))

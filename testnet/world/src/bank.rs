@@ -9,7 +9,7 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, TransactionId};
-use pyralog_sql::shared::{Command, Definition, MemoryDatabase, SchemaChanges};
+use pyralog_sql::shared::{Definition, MemoryDatabase, SchemaChanges, SharedCommand};
 
 use crate::genesis::{key, sign};
 use crate::rng::TestRng;
@@ -71,7 +71,7 @@ impl Bank {
             let users = CLIENTS
                 .skip(1)
                 .map(|client| format!("CREATE USER {}", address(client)));
-            Command::Create {
+            SharedCommand::Create {
                 schema_changes: SchemaChanges::ByOwner,
                 definitions: users
                     .chain(SCHEMA.map(str::to_owned))

@@ -13,7 +13,7 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{
     Address, Amount, BasisPoints, Compute, Hash, Height, ParameterValue, RulesVersion, VotingPower,
 };
-use pyralog_sql::shared::{Command, Definition, MemoryDatabase, SchemaChanges};
+use pyralog_sql::shared::{Definition, MemoryDatabase, SchemaChanges, SharedCommand};
 
 use super::actions::{
     TOKEN, account, consensus_key, create, delegate, double_vote, propose, redelegate,
@@ -147,7 +147,7 @@ fn consortium_changes_members_and_rows() {
         2,
     );
     let database = Name::from_static("freight");
-    let sql = |command: Command| Action::Sql {
+    let sql = |command: SharedCommand| Action::Sql {
         database: database.clone(),
         command: SqlCommand::new(command.encode()).unwrap(),
     };
@@ -157,7 +157,7 @@ fn consortium_changes_members_and_rows() {
     run(
         network,
         0,
-        sql(Command::Create {
+        sql(SharedCommand::Create {
             schema_changes: SchemaChanges::ByOwner,
             definitions: [table].into_iter().collect(),
         }),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use pyralog_fixtures::query_database::{Answer, Database};
+use pyralog_fixtures::query_database::{Answer, QueryDatabase};
 use pyralog_kit::scale;
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ fn generated_queries_have_recorded_answers() {
     for path in files {
         let content = std::fs::read_to_string(&path).unwrap();
         let (schema, queries) = content.split_once("\n\n").unwrap();
-        let mut database = Database::new();
+        let mut database = QueryDatabase::new();
         database.execute(schema);
         let rows = rows(&database);
         let workers = engine.workers(&[Behavior::Works; 3], &database, &rows);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, pending, ready};
-use pyralog_fixtures::query_database::{Answer, Database};
+use pyralog_fixtures::query_database::{Answer, QueryDatabase};
 use pyralog_primitives::LeafCount;
 use pyralog_query::{Distribution, Failure, Options, QueryEngine, QueryWorkers, Rows};
 use pyralog_sql::catalog::Catalog;
@@ -35,7 +35,7 @@ impl Engine {
     }
 
     /// Starts a query and cancels it.
-    pub(crate) fn cancel(&self, text: &str, database: &Database, rows: &Rows) {
+    pub(crate) fn cancel(&self, text: &str, database: &QueryDatabase, rows: &Rows) {
         let environment = database.environment();
         let syntax = parse_statements(text).unwrap();
         let query = ColumnarQuery::prepare(&syntax[0], &[], &[], &environment).unwrap();
@@ -54,7 +54,7 @@ impl Engine {
     pub(crate) fn query(
         &self,
         text: &str,
-        database: &Database,
+        database: &QueryDatabase,
         rows: &Rows,
     ) -> Result<Option<Answer>, SqlError> {
         self.query_with(text, database, rows, None)
@@ -64,7 +64,7 @@ impl Engine {
     pub(crate) fn workers(
         &self,
         members: &[Behavior],
-        database: &Database,
+        database: &QueryDatabase,
         rows: &Rows,
     ) -> Arc<Distribution> {
         let workers = TestWorkers {
@@ -80,7 +80,7 @@ impl Engine {
     pub(crate) fn query_with(
         &self,
         text: &str,
-        database: &Database,
+        database: &QueryDatabase,
         rows: &Rows,
         workers: Option<&Arc<Distribution>>,
     ) -> Result<Option<Answer>, SqlError> {
@@ -161,6 +161,6 @@ impl QueryWorkers for TestWorkers {
 }
 
 /// Returns the rows of a database for the engine.
-pub(crate) fn rows(database: &Database) -> Rows {
+pub(crate) fn rows(database: &QueryDatabase) -> Rows {
     Arc::new(database.storage.clone())
 }

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pyralog_fixtures::postgres::Server;
-use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::query_database::QueryDatabase;
 use pyralog_fixtures::tpch::{folder, queries, read, tables};
 use pyralog_sql::catalog::{Name, ObjectId};
 use pyralog_types::Datum;
@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 
 use crate::run::{Behavior, Engine, rows};
 
-fn load() -> Database {
-    let mut database = Database::new();
+fn load() -> QueryDatabase {
+    let mut database = QueryDatabase::new();
     database.execute(&read("schema.sql"));
     for (name, lines) in tables() {
         let name = Name::new(name).unwrap();

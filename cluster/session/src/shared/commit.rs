@@ -11,7 +11,7 @@ use pyralog_primitives::{Address, Compute, Hash, LeafCount, TransactionId};
 use pyralog_sql::LockStrength;
 use pyralog_sql::catalog::{Name, ObjectId};
 use pyralog_sql::shared::{
-    CatalogCache, Command, CommandContext, Outcome, Read, SchemaChanges, build_commit,
+    CatalogCache, CommandContext, Outcome, Read, SchemaChanges, SharedCommand, build_commit,
     build_create, execute, table_of,
 };
 use pyralog_sql::write::{LockState, RowLock};
@@ -145,7 +145,7 @@ fn dry_run(
 pub(super) async fn send(
     chain: &dyn SharedChain,
     database: &DatabaseName,
-    command: &Command,
+    command: &SharedCommand,
     (cache, interrupt): (&Mutex<CatalogCache>, &Interrupt),
 ) -> Result<(), SqlError> {
     let (command, sender) = (command.encode(), node_account(chain).ok_or_else(no_key)?);
@@ -176,7 +176,7 @@ impl SharedParts {
     /// Like [`send`], for a session that acts as an account.
     pub(super) async fn send(
         &self,
-        command: &Command,
+        command: &SharedCommand,
         account: Option<Address>,
         interrupt: &Interrupt,
     ) -> Result<(), SqlError> {
@@ -197,7 +197,7 @@ impl SharedParts {
 
 impl ClientSession {
     /// Returns the command with the changes of the transaction.
-    fn build_shared_command(&mut self) -> Result<Command, pyralog_pgwire::SqlError> {
+    fn build_shared_command(&mut self) -> Result<SharedCommand, pyralog_pgwire::SqlError> {
         let latest = self.client.database.snapshot()?;
         let catalog = self.catalog(&latest);
         let transaction = self.begin();

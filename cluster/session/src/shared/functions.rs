@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pyralog_primitives::codec::{Canonical as _, List};
 use pyralog_sql::catalog::{Name, ObjectId, Privileges, SystemRows};
 use pyralog_sql::shared::{
-    Command, DatabaseReader as _, MemberInfo, RowState, SharedRowProof, Step, list_members,
+    DatabaseReader as _, MemberInfo, RowState, SharedCommand, SharedRowProof, Step, list_members,
     read_schema, table_of,
 };
 use pyralog_sql::{Environment, Session as _, SqlType, SystemRelation, VirtualRelation};
@@ -85,7 +85,8 @@ impl Context<'_> {
     pub(crate) fn publish_key(&self) -> Result<Datum, SqlError> {
         self.check_writable("publish_key()")?;
         let shared = self.shared("publish_key")?;
-        let command = Command::PublishKey(shared.secret.as_ref().ok_or_else(no_key)?.public_key());
+        let command =
+            SharedCommand::PublishKey(shared.secret.as_ref().ok_or_else(no_key)?.public_key());
         wait_blocking(shared.send(&command, self.client.account, &self.client.interrupt))?;
         Ok(void())
     }

@@ -4,7 +4,7 @@ use pyralog_primitives::{Address, LeafCount};
 use pyralog_records::{ColumnValues, push_value};
 use pyralog_types::{SqlError, SqlState};
 
-use super::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
+use super::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
 use super::members::{OWNERS, members, read_key};
 use super::private::{EncryptedValue, ReaderKey};
 use super::schema::unsupported;
@@ -32,7 +32,7 @@ pub fn build_create(
     schema_changes: SchemaChanges,
     creator: Address,
     members: &[(String, Address)],
-) -> Command {
+) -> SharedCommand {
     let mut taken = vec![OWNERS, "public", "none", "postgres"];
     let mut statements = Vec::new();
     for (name, account) in members {
@@ -49,7 +49,7 @@ pub fn build_create(
         }
     }
     let definitions = statements.into_iter().map(Definition::new).collect();
-    Command::Create {
+    SharedCommand::Create {
         schema_changes,
         definitions,
     }
@@ -63,7 +63,7 @@ pub fn build_commit(
     reads: Vec<Read>,
     environment: &Environment<'_>,
     reader: &dyn DatabaseReader,
-) -> Result<Command, SqlError> {
+) -> Result<SharedCommand, SqlError> {
     let rows = writes.rows_since_definition();
     let last = Segment {
         rows: &rows,
@@ -100,7 +100,7 @@ pub fn build_commit(
         found.is_ok_and(|index| rows[index].expected == *version && rows[index].after.is_some())
     };
     let reads = reads.into_iter().filter(|read| !is_implied(read)).collect();
-    Ok(Command::Commit(Commit {
+    Ok(SharedCommand::Commit(Commit {
         catalog_version,
         reads,
         steps,

@@ -9,7 +9,7 @@ use super::private::{EncryptedValue, ReaderKey};
 
 /// Command for a shared database. New variants are appended at the end.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum Command {
+pub enum SharedCommand {
     /// Creates the database, with the sender as its only owner.
     Create {
         /// Rule for changes of the schema.
@@ -97,7 +97,7 @@ pub struct Definition {
     pub time_zone: String,
 }
 
-impl Command {
+impl SharedCommand {
     /// Reports whether an encoded command creates a database.
     pub fn is_create(encoded: &[u8]) -> bool {
         encoded.first() == Some(&0)

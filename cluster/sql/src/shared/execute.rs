@@ -22,7 +22,7 @@ use pyralog_records::ColumnValues;
 use pyralog_types::command::TableId;
 use pyralog_types::{SqlError, SqlState, TimeZone, Timestamp};
 
-use super::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
+use super::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
 use super::members::{OWNERS, Vote, acting_role, is_owner, member_role, owners, read_vote};
 use super::meter::{CATALOG_BYTE_COST, DEFINITION_COST, Meter, READ_COST, TEXT_BYTE_COST};
 use super::private::{EncryptedValue, Purpose, derive};
@@ -146,7 +146,7 @@ fn execute_metered(
     let database = context.database;
     let (changes, outcome) = match (command, Metadata::read(meter)?) {
         (
-            Command::Create {
+            SharedCommand::Create {
                 schema_changes,
                 definitions,
             },
@@ -155,16 +155,16 @@ fn execute_metered(
             create(schema_changes, definitions, context, meter)?,
             Outcome::Committed,
         ),
-        (Command::Create { .. }, Some(_)) => {
+        (SharedCommand::Create { .. }, Some(_)) => {
             let message = format!("database \"{database}\" already exists");
             return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message));
         }
         (_, None) => return Err(undefined(database)),
-        (Command::Commit(commit), Some(metadata)) => {
+        (SharedCommand::Commit(commit), Some(metadata)) => {
             let cached = cache.load(context, &metadata, meter)?;
             run_commit(commit, metadata, context, meter, cached)?
         }
-        (Command::PublishKey(key), Some(metadata)) => {
+        (SharedCommand::PublishKey(key), Some(metadata)) => {
             member_role(
                 &cache.load(context, &metadata, meter)?.catalog,
                 context.sender,

@@ -14,7 +14,7 @@ use pyralog_types::storage::{Direction, KeyRange, StorageError};
 use pyralog_types::{Datum, SqlError};
 
 use super::build::build_commit;
-use super::command::Command;
+use super::command::SharedCommand;
 use super::execute::{BlockSession, CatalogCache, CommandContext, Effects, execute, new_writes};
 use super::members::acting_role;
 use super::state::{DatabaseReader, Metadata, SharedStorage, load_shared_catalog};
@@ -114,7 +114,11 @@ impl MemoryDatabase {
     /// Runs statements as a member, and changes nothing. Returns their command, and the rows of the last one.
     ///
     /// The command has no reads as conditions: only the rows that it changes must keep their versions.
-    pub fn run(&self, sender: Address, text: &str) -> Result<(Command, Vec<Vec<Datum>>), SqlError> {
+    pub fn run(
+        &self,
+        sender: Address,
+        text: &str,
+    ) -> Result<(SharedCommand, Vec<Vec<Datum>>), SqlError> {
         let first = self
             .catalog
             .as_ref()

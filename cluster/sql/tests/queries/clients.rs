@@ -14,7 +14,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use pyralog_fixtures::postgres::{Rows, Server};
-use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::query_database::QueryDatabase;
 use pyralog_sql::catalog::{Name, ObjectId, SystemRows};
 use pyralog_sql::query::{self, Limits, ResultColumn, parse};
 use pyralog_sql::{Environment, SqlType, SystemCatalog, SystemRelation, VirtualRelation};
@@ -347,7 +347,7 @@ fn client_statements() {
         {
             server.send(&format!("{};", change.text));
         }
-        let database = Database::new();
+        let database = QueryDatabase::new();
         let system = ServerCatalog {
             server: Mutex::new(server),
             relations: Mutex::default(),

@@ -1,14 +1,14 @@
 //! Hostile statements end with an error or a result, within the stack of an ordinary thread.
 
-use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::query_database::QueryDatabase;
 use pyralog_sql::query::{Limits, parse, prepare};
 use pyralog_types::{SqlError, SqlState};
 
 const SCHEMA: &str = "create table t (a int, b text);
 insert into t values (1, 'x'), (2, 'y'), (3, null);";
 
-fn database() -> Database {
-    let mut database = Database::new();
+fn database() -> QueryDatabase {
+    let mut database = QueryDatabase::new();
     database.execute(SCHEMA);
     database
 }

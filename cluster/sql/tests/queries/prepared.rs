@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::query_database::QueryDatabase;
 use pyralog_sql::SqlType;
 use pyralog_sql::query::{Limits, Prepared, prepare};
 use pyralog_types::{Datum, SqlError, SqlState};
@@ -12,8 +12,8 @@ const SCHEMA: &str =
 create index accounts_owner on accounts (owner);
 insert into accounts select n, 'owner ' || n % 100, n from generate_series(1, 10000) n;";
 
-fn database() -> Database {
-    let mut database = Database::new();
+fn database() -> QueryDatabase {
+    let mut database = QueryDatabase::new();
     database.execute(SCHEMA);
     database
 }
@@ -63,7 +63,7 @@ fn parameters_get_types_from_the_context() {
 }
 
 /// Runs a query with so little work that it must use a key or index.
-fn run_small(database: &Database, prepared: &Prepared, parameter: Datum) -> usize {
+fn run_small(database: &QueryDatabase, prepared: &Prepared, parameter: Datum) -> usize {
     let limits = Limits {
         work_units: 1_000,
         ..Limits::default()

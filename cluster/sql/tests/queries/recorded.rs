@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use pyralog_fixtures::query_database::Database;
+use pyralog_fixtures::query_database::QueryDatabase;
 use serde_json::{Value, json};
 
 use crate::record::{files, split};
@@ -15,7 +15,7 @@ fn is_ordered(query: &str) -> bool {
 }
 
 /// Returns the answer in the form of the files.
-pub(crate) fn answer(database: &Database, query: &str) -> Value {
+pub(crate) fn answer(database: &QueryDatabase, query: &str) -> Value {
     match database.query(query) {
         Ok(answer) => json!([answer.types, answer.rows]),
         Err(error) => json!(error.state().code()),
@@ -52,7 +52,7 @@ fn answers_are_those_of_postgresql() {
         let content = std::fs::read_to_string(&path).unwrap();
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
         let (schema, queries) = split(&content);
-        let mut database = Database::new();
+        let mut database = QueryDatabase::new();
         database.execute(schema);
         for (query, expected) in queries {
             let expected = expected.expect("make oracle records missing answers");

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 
-use pyralog_fixtures::session_database::{Answer, Database, Mode};
+use pyralog_fixtures::session_database::{Answer, Mode, SessionDatabase};
 use pyralog_types::SqlError;
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ fn check(mode: Mode) -> usize {
     let content = std::fs::read_to_string(path()).unwrap();
     let (mut count, mut differences) = (0, Vec::new());
     for session in content.split("\n\n") {
-        let mut database = Database::with_mode(mode);
+        let mut database = SessionDatabase::with_mode(mode);
         for line in session.lines().filter(|line| !line.starts_with('#')) {
             let (statement, expected) = line.split_once('\t').unwrap();
             let expected: Value = serde_json::from_str(expected).unwrap();

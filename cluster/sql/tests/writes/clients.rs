@@ -11,7 +11,7 @@
 
 use std::path::PathBuf;
 
-use pyralog_fixtures::session_database::Database;
+use pyralog_fixtures::session_database::SessionDatabase;
 
 use crate::cases::{is_same, to_json};
 use crate::oracle::ask;
@@ -94,7 +94,7 @@ fn client_statements_have_the_effects_of_postgresql() {
         let content = std::fs::read_to_string(&path).unwrap();
         let statements = [schema.clone(), statements(&content)].concat();
         let texts: Vec<_> = statements.iter().map(String::as_str).collect();
-        let mut database = Database::new();
+        let mut database = SessionDatabase::new();
         for (statement, expected) in texts.iter().zip(ask(&texts)) {
             let found = to_json(&database.execute(statement));
             count += 1;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use pyralog_fixtures::session_database::Database;
+use pyralog_fixtures::session_database::SessionDatabase;
 use pyralog_sql::query::Limits;
 use pyralog_sql::{
     LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
@@ -11,8 +11,8 @@ use pyralog_sql::{
 use pyralog_types::Datum;
 use pyralog_types::command::TableId;
 
-fn database(statements: &[&str]) -> Database {
-    let mut database = Database::new();
+fn database(statements: &[&str]) -> SessionDatabase {
+    let mut database = SessionDatabase::new();
     for statement in statements {
         database.execute(statement).unwrap();
     }
@@ -22,7 +22,7 @@ fn database(statements: &[&str]) -> Database {
 #[test]
 fn parameters_get_the_types_of_columns() {
     let mut database = database(&["create table t (id int primary key, a text, n numeric(5,1))"]);
-    let types = |database: &mut Database, text: &str| {
+    let types = |database: &mut SessionDatabase, text: &str| {
         let syntax = parse_statements(text).unwrap().remove(0);
         database
             .with_environment(|environment, _| prepare_statement(&syntax, &[], environment))

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
-use pyralog_fixtures::session_database::{Database, Mode};
+use pyralog_fixtures::session_database::{Mode, SessionDatabase};
 use pyralog_kit::scaled;
 use serde_json::Value;
 
@@ -112,7 +112,7 @@ impl Sessions {
     fn compare(&self, seed: u64, answers: &[&str]) -> Vec<Difference> {
         let statements = (self.statements)(seed);
         assert_eq!(statements.len(), answers.len(), "record the answers anew");
-        let mut database = Database::with_mode(self.mode);
+        let mut database = SessionDatabase::with_mode(self.mode);
         let mut differences = Vec::new();
         for (position, (statement, expected)) in statements.iter().zip(answers).enumerate() {
             let run = AssertUnwindSafe(|| to_json(&database.execute(statement)));

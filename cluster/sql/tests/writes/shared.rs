@@ -8,8 +8,9 @@ use pyralog_primitives::{
     TransactionId,
 };
 use pyralog_sql::shared::{
-    CatalogCache, Command, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome,
-    Read, ReaderSecret, RowState, RowWrite, SchemaChanges, Step, build_create, execute, table_of,
+    CatalogCache, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome, Read,
+    ReaderSecret, RowState, RowWrite, SchemaChanges, SharedCommand, Step, build_create, execute,
+    table_of,
 };
 use pyralog_types::{SqlError, SqlState};
 
@@ -75,12 +76,16 @@ fn freight(schema: &str) -> MemoryDatabase {
     database
 }
 
-fn send(database: &mut MemoryDatabase, member: u8, command: &Command) -> Result<Outcome, SqlError> {
+fn send(
+    database: &mut MemoryDatabase,
+    member: u8,
+    command: &SharedCommand,
+) -> Result<Outcome, SqlError> {
     let (_, effects) = database.apply(account(member), TIME, &command.encode(), COMPUTE_MAX);
     effects.map(|effects| effects.outcome)
 }
 
-fn build(database: &MemoryDatabase, member: u8, text: &str) -> Command {
+fn build(database: &MemoryDatabase, member: u8, text: &str) -> SharedCommand {
     database.run(account(member), text).unwrap().0
 }
 
@@ -100,8 +105,8 @@ fn query(database: &MemoryDatabase, text: &str) -> String {
     rows.collect::<Vec<_>>().join(";")
 }
 
-fn rows(command: &Command) -> Vec<RowWrite> {
-    let Command::Commit(Commit { steps, .. }) = command else {
+fn rows(command: &SharedCommand) -> Vec<RowWrite> {
+    let SharedCommand::Commit(Commit { steps, .. }) = command else {
         panic!("not a commit")
     };
     let Some(Step::Rows(rows)) = steps.last() else {
@@ -110,9 +115,9 @@ fn rows(command: &Command) -> Vec<RowWrite> {
     rows.clone()
 }
 
-fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> Command {
+fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> SharedCommand {
     let catalog_version = Metadata::read(database).unwrap().unwrap().catalog_version;
-    Command::Commit(Commit {
+    SharedCommand::Commit(Commit {
         catalog_version,
         reads,
         steps,
@@ -120,7 +125,7 @@ fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> Comm
 }
 
 /// Returns the command of a liar who has changed the schema of its own copy first.
-fn forge(database: &MemoryDatabase, change: &str, text: &str) -> Command {
+fn forge(database: &MemoryDatabase, change: &str, text: &str) -> SharedCommand {
     let mut own = database.clone();
     run(&mut own, OWNER, change).unwrap();
     let mut rows = rows(&build(&own, OWNER, text));
@@ -132,7 +137,7 @@ fn forge(database: &MemoryDatabase, change: &str, text: &str) -> Command {
 }
 
 #[track_caller]
-fn assert_rejected(database: &mut MemoryDatabase, member: u8, command: &Command, code: &str) {
+fn assert_rejected(database: &mut MemoryDatabase, member: u8, command: &SharedCommand, code: &str) {
     let before = database.state().clone();
     let error = send(database, member, command).unwrap_err();
     assert_eq!(error.state().code(), code, "{error}");
@@ -170,7 +175,7 @@ fn writes_without_privilege_are_rejected() {
         let command = build(&database, OWNER, text);
         assert_rejected(&mut database, member, &command, "42501");
     }
-    let publish = Command::PublishKey(secret(STRANGER).public_key());
+    let publish = SharedCommand::PublishKey(secret(STRANGER).public_key());
     assert_rejected(&mut database, STRANGER, &publish, "42501");
     let again = build_create(SchemaChanges::ByOwner, account(WRITER), &[]);
     assert_rejected(&mut database, WRITER, &again, "42P04");
@@ -574,7 +579,7 @@ fn private_value_is_readable_only_by_its_role() {
         send(
             &mut database,
             member,
-            &Command::PublishKey(secret(member).public_key()),
+            &SharedCommand::PublishKey(secret(member).public_key()),
         )
         .unwrap();
     }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use md5::{Digest, Md5};
-use pyralog_fixtures::session_database::{Answer, Database, Mode};
+use pyralog_fixtures::session_database::{Answer, Mode, SessionDatabase};
 use pyralog_types::{ColumnType, NumericModifier};
 
 use crate::sessions::in_parallel;
@@ -126,7 +126,7 @@ fn copy_to_insert(copy: &str, folder: &Path) -> String {
 }
 
 /// Runs a record, and describes the difference if it fails.
-fn run(suite: Suite, record: &Record, database: &mut Database) -> Result<(), String> {
+fn run(suite: Suite, record: &Record, database: &mut SessionDatabase) -> Result<(), String> {
     let sql = &record.sql;
     let answer = if sql.starts_with("COPY") {
         database.execute(&copy_to_insert(sql, &suite.folder()))
@@ -179,7 +179,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 fn run_file(suite: Suite, mode: Mode, path: &Path) -> (usize, Vec<(String, String)>) {
     let name = suite.name(path);
     let records = parse(&std::fs::read_to_string(path).unwrap());
-    let mut database = Database::with_mode(mode);
+    let mut database = SessionDatabase::with_mode(mode);
     let mut failures = Vec::new();
     for record in &records {
         let run = AssertUnwindSafe(|| run(suite, record, &mut database));

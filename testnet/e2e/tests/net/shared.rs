@@ -14,7 +14,7 @@ use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Amount, BasisPoints, Compute, Height, TimestampMs};
 use pyralog_sql::shared::{
-    Command, Commit, MemoryDatabase, Read as Condition, SchemaChanges, Step, build_create,
+    Commit, MemoryDatabase, Read as Condition, SchemaChanges, SharedCommand, Step, build_create,
 };
 use pyralog_testnet::{Account, eventually, with_test_timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
@@ -177,7 +177,7 @@ async fn liar_is_refused(node: &Node) {
     let mut lax = copy(SCHEMA);
     let owner = account(0).address();
     let honest = |sql: &str| copy(SCHEMA).run(owner, sql).unwrap().0;
-    let Command::Commit(valid) = honest("INSERT INTO boxes VALUES (1, NULL, 1)") else {
+    let SharedCommand::Commit(valid) = honest("INSERT INTO boxes VALUES (1, NULL, 1)") else {
         unreachable!()
     };
     let change = "ALTER TABLE boxes ALTER weight DROP NOT NULL, DROP CONSTRAINT boxes_weight_check,
@@ -192,14 +192,14 @@ async fn liar_is_refused(node: &Node) {
     .1
     .unwrap();
     let forged = |rows: &str| {
-        let Command::Commit(commit) = lax
+        let SharedCommand::Commit(commit) = lax
             .run(owner, &format!("INSERT INTO boxes VALUES {rows}"))
             .unwrap()
             .0
         else {
             unreachable!()
         };
-        Command::Commit(Commit {
+        SharedCommand::Commit(Commit {
             catalog_version: valid.catalog_version,
             ..commit
         })
@@ -239,7 +239,7 @@ async fn liar_is_refused(node: &Node) {
         ),
         (forged("(1, 'rot', 1)"), "foreign_key_violation"),
         (
-            Command::Commit(Commit {
+            SharedCommand::Commit(Commit {
                 reads: vec![wrong_read],
                 ..valid.clone()
             })

@@ -27,7 +27,7 @@ use datafusion_physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use pyralog_sql::columnar::{JoinKind, Relation, Step};
+use pyralog_sql::columnar::{JoinKind, PlanNode, Relation};
 use pyralog_types::storage::KeyRange;
 use tokio::time::{Instant, timeout_at};
 
@@ -112,15 +112,15 @@ impl Distribution {
 
 /// Collects the scans for which the result of the relation is the union of its results over the key ranges.
 fn add_splittable_scans<'r>(relation: &'r mut Relation, scans: &mut Vec<&'r mut Relation>) {
-    if let Step::Scan(_) = relation.step {
+    if let PlanNode::Scan(_) = relation.node {
         return scans.push(relation);
     }
-    match &mut relation.step {
-        Step::Filter { input, .. } | Step::Project { input, .. } => {
+    match &mut relation.node {
+        PlanNode::Filter { input, .. } | PlanNode::Project { input, .. } => {
             add_splittable_scans(input, scans);
         }
         // Only inner equi-joins can split their right input: others need all of it, to find unmatched rows.
-        Step::Join(join) if join.kind != JoinKind::Full => {
+        PlanNode::Join(join) if join.kind != JoinKind::Full => {
             add_splittable_scans(&mut join.left, scans);
             if join.kind == JoinKind::Inner && !join.keys.is_empty() {
                 add_splittable_scans(&mut join.right, scans);
@@ -130,24 +130,24 @@ fn add_splittable_scans<'r>(relation: &'r mut Relation, scans: &mut Vec<&'r mut 
     }
 }
 
-/// Reports whether a relation keeps only the first rows of some step. Two members could keep different ones.
+/// Reports whether a relation keeps only the first rows of some plan node. Two members could keep different ones.
 fn has_limit(relation: &Relation) -> bool {
-    match &relation.step {
-        Step::Scan(_) => false,
-        Step::Limit { .. } | Step::Sort { fetch: Some(_), .. } => true,
-        Step::Filter { input, .. }
-        | Step::Project { input, .. }
-        | Step::Aggregate { input, .. }
-        | Step::Sort { input, .. } => has_limit(input),
-        Step::Join(join) => has_limit(&join.left) || has_limit(&join.right),
-        Step::Union(inputs) => inputs.iter().any(has_limit),
+    match &relation.node {
+        PlanNode::Scan(_) => false,
+        PlanNode::Limit { .. } | PlanNode::Sort { fetch: Some(_), .. } => true,
+        PlanNode::Filter { input, .. }
+        | PlanNode::Project { input, .. }
+        | PlanNode::Aggregate { input, .. }
+        | PlanNode::Sort { input, .. } => has_limit(input),
+        PlanNode::Join(join) => has_limit(&join.left) || has_limit(&join.right),
+        PlanNode::Union(inputs) => inputs.iter().any(has_limit),
     }
 }
 
 /// Returns the splittable scans below an aggregate or a top-k sort.
 fn splittable_scans(relation: &mut Relation) -> Vec<&mut Relation> {
     let mut scans = Vec::new();
-    if let Step::Aggregate { input, .. } | Step::Sort { input, .. } = &mut relation.step
+    if let PlanNode::Aggregate { input, .. } | PlanNode::Sort { input, .. } = &mut relation.node
         && !has_limit(input)
     {
         add_splittable_scans(input, &mut scans);
@@ -173,8 +173,8 @@ impl Planner<'_> {
     /// Returns a plan with the unmerged results of all tasks; `None` if the relation is not distributed.
     pub(crate) fn distribute(&mut self, relation: &Relation) -> Result<Option<Plan>, Failure> {
         let is_mergeable = matches!(
-            relation.step,
-            Step::Aggregate { .. } | Step::Sort { fetch: Some(_), .. }
+            relation.node,
+            PlanNode::Aggregate { .. } | PlanNode::Sort { fetch: Some(_), .. }
         );
         let is_mergeable = is_mergeable && !relation.columns.is_empty();
         let Some(distribution) = self.distribution.clone().filter(|_| is_mergeable) else {
@@ -208,7 +208,7 @@ impl Planner<'_> {
         let mut largest = None;
         for (index, scan) in splittable_scans(&mut relation).into_iter().enumerate() {
             let rows = self.estimator.estimate(scan)?.rows;
-            if let Step::Scan(scan) = &scan.step
+            if let PlanNode::Scan(scan) = &scan.node
                 && largest.as_ref().is_none_or(|(_, most, _)| rows > *most)
             {
                 largest = Some((index, rows, scan.ranges.clone()));
@@ -225,7 +225,7 @@ impl Planner<'_> {
         }
         let tasks = parts.into_iter().map(|ranges| {
             let mut relation = relation.clone();
-            if let Step::Scan(scan) = &mut splittable_scans(&mut relation)[index].step {
+            if let PlanNode::Scan(scan) = &mut splittable_scans(&mut relation)[index].node {
                 scan.ranges = ranges;
             }
             let encoded = relation

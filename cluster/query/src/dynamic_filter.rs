@@ -1,7 +1,7 @@
 //! Dynamic filters: the keys of a hash join's build side filter the scans of its probe side.
 //!
 //! A hash join reads its build side first. Rows of the probe side whose keys are missing there have no
-//! match, so the scans drop them, and the steps in between have less to do. `HashJoinExec` has such filters
+//! match, so the scans drop them, and the plan nodes in between have less to do. `HashJoinExec` has such filters
 //! too, but only DataFusion's physical optimizer passes them on. It does not run here, because the plan
 //! comes from [`Planner`](crate::physical::Planner).
 //!

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use pyralog_sql::columnar::{Relation, Step};
+use pyralog_sql::columnar::{PlanNode, Relation};
 use pyralog_sql::estimate::Estimate;
 
 use crate::cache::CachedSnapshot;
@@ -26,15 +26,15 @@ impl<'r> Estimator<'r> {
 
     /// Estimates the number of rows that all scans of a relation read.
     pub(crate) fn read_rows(&mut self, relation: &Relation) -> Result<f64, Failure> {
-        match &relation.step {
-            Step::Scan(_) => Ok(self.estimate(relation)?.rows),
-            Step::Filter { input, .. }
-            | Step::Project { input, .. }
-            | Step::Aggregate { input, .. }
-            | Step::Sort { input, .. }
-            | Step::Limit { input, .. } => self.read_rows(input),
-            Step::Join(join) => Ok(self.read_rows(&join.left)? + self.read_rows(&join.right)?),
-            Step::Union(inputs) => inputs.iter().map(|input| self.read_rows(input)).sum(),
+        match &relation.node {
+            PlanNode::Scan(_) => Ok(self.estimate(relation)?.rows),
+            PlanNode::Filter { input, .. }
+            | PlanNode::Project { input, .. }
+            | PlanNode::Aggregate { input, .. }
+            | PlanNode::Sort { input, .. }
+            | PlanNode::Limit { input, .. } => self.read_rows(input),
+            PlanNode::Join(join) => Ok(self.read_rows(&join.left)? + self.read_rows(&join.right)?),
+            PlanNode::Union(inputs) => inputs.iter().map(|input| self.read_rows(input)).sum(),
         }
     }
 

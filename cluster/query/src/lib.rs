@@ -4,7 +4,7 @@
 //! ColumnarQuery (pyralog-sql) ─ relations ─▶ order_joins, prune ─▶ Planner ─▶ ExecutionPlan ─▶ rows
 //! ```
 //!
-//! The crate neither parses nor binds: it gets a [`Relation`], whose steps have the results of the row
+//! The crate neither parses nor binds: it gets a [`Relation`], whose plan nodes have the results of the row
 //! engine. It uses the operators of DataFusion (hash joins, aggregates, sorts) with expressions of its
 //! own, because those of DataFusion differ from PostgreSQL's in overflows, scales and casts.
 //!

@@ -2,7 +2,7 @@
 //!
 //! Inner joins next to each other are one group of relations. [`join_order`] chooses their order.
 
-use pyralog_sql::columnar::{Join, JoinKind, Operation, Relation, Scalar, Step};
+use pyralog_sql::columnar::{Join, JoinKind, Operation, PlanNode, Relation, Scalar};
 use pyralog_sql::estimate::{JoinInput, join_order};
 
 use crate::error::Failure;
@@ -33,8 +33,8 @@ struct Group {
 impl Group {
     /// Adds a relation and the joins below it. Returns the position of each of its columns.
     fn add(&mut self, relation: Relation) -> Vec<usize> {
-        match relation.step {
-            Step::Join(join) if join.kind == JoinKind::Inner && !join.keys.is_empty() => {
+        match relation.node {
+            PlanNode::Join(join) if join.kind == JoinKind::Inner && !join.keys.is_empty() => {
                 let Join {
                     left,
                     right,
@@ -50,12 +50,12 @@ impl Group {
                 self.add_condition(condition, &columns);
                 columns
             }
-            Step::Filter { input, condition } if has_join(&input) => {
+            PlanNode::Filter { input, condition } if has_join(&input) => {
                 let columns = self.add(*input);
                 self.add_condition(Some(condition), &columns);
                 columns
             }
-            Step::Project { input, expressions }
+            PlanNode::Project { input, expressions }
                 if has_join(&input)
                     && expressions
                         .iter()
@@ -69,14 +69,14 @@ impl Group {
                 });
                 columns.collect()
             }
-            step => {
+            node => {
                 let start = self.width;
                 self.width += relation.columns.len();
                 let columns: Vec<_> = (start..self.width).collect();
                 self.leaves.push(Leaf {
                     relation: Relation {
                         columns: relation.columns,
-                        step,
+                        node,
                     },
                     columns: columns.clone(),
                 });
@@ -95,9 +95,9 @@ impl Group {
 
 /// Reports whether the relation is an inner join, perhaps with conditions.
 fn has_join(relation: &Relation) -> bool {
-    match &relation.step {
-        Step::Join(join) => join.kind == JoinKind::Inner && !join.keys.is_empty(),
-        Step::Filter { input, .. } | Step::Project { input, .. } => has_join(input),
+    match &relation.node {
+        PlanNode::Join(join) => join.kind == JoinKind::Inner && !join.keys.is_empty(),
+        PlanNode::Filter { input, .. } | PlanNode::Project { input, .. } => has_join(input),
         _ => false,
     }
 }
@@ -107,52 +107,52 @@ pub(crate) fn order_joins(
     relation: Relation,
     estimator: &mut Estimator<'_>,
 ) -> Result<Relation, Failure> {
-    if matches!(relation.step, Step::Join(_)) && has_join(&relation) {
+    if matches!(relation.node, PlanNode::Join(_)) && has_join(&relation) {
         let mut group = Group::default();
         let columns = group.add(relation);
         return join_group(group, &columns, estimator);
     }
     let mut order = |input: Box<Relation>| order_joins(*input, estimator).map(Box::new);
-    let Relation { columns, step } = relation;
-    let step = match step {
-        Step::Scan(_) => step,
-        Step::Filter { input, condition } => Step::Filter {
+    let Relation { columns, node } = relation;
+    let node = match node {
+        PlanNode::Scan(_) => node,
+        PlanNode::Filter { input, condition } => PlanNode::Filter {
             input: order(input)?,
             condition,
         },
-        Step::Project { input, expressions } => Step::Project {
+        PlanNode::Project { input, expressions } => PlanNode::Project {
             input: order(input)?,
             expressions,
         },
-        Step::Aggregate {
+        PlanNode::Aggregate {
             input,
             keys,
             functions,
-        } => Step::Aggregate {
+        } => PlanNode::Aggregate {
             input: order(input)?,
             keys,
             functions,
         },
-        Step::Sort { input, keys, fetch } => Step::Sort {
+        PlanNode::Sort { input, keys, fetch } => PlanNode::Sort {
             input: order(input)?,
             keys,
             fetch,
         },
-        Step::Limit {
+        PlanNode::Limit {
             input,
             offset,
             fetch,
-        } => Step::Limit {
+        } => PlanNode::Limit {
             input: order(input)?,
             offset,
             fetch,
         },
-        Step::Union(inputs) => {
+        PlanNode::Union(inputs) => {
             let inputs = inputs.into_iter();
             let inputs = inputs.map(|input| order_joins(input, estimator));
-            Step::Union(inputs.collect::<Result<_, _>>()?)
+            PlanNode::Union(inputs.collect::<Result<_, _>>()?)
         }
-        Step::Join(join) => {
+        PlanNode::Join(join) => {
             let Join {
                 kind,
                 left,
@@ -160,7 +160,7 @@ pub(crate) fn order_joins(
                 keys,
                 condition,
             } = *join;
-            Step::Join(Box::new(Join {
+            PlanNode::Join(Box::new(Join {
                 kind,
                 left: order_joins(left, estimator)?,
                 right: order_joins(right, estimator)?,
@@ -169,7 +169,7 @@ pub(crate) fn order_joins(
             }))
         }
     };
-    Ok(Relation { columns, step })
+    Ok(Relation { columns, node })
 }
 
 /// Joins the relations of a group, and returns the wanted columns.
@@ -229,7 +229,7 @@ fn join_group(
         };
         let mut relation = Relation {
             columns: kinds,
-            step: Step::Join(Box::new(join)),
+            node: PlanNode::Join(Box::new(join)),
         };
         let conditions = std::mem::take(&mut group.conditions);
         for mut condition in conditions {
@@ -258,11 +258,11 @@ fn join_group(
     });
     let expressions: Vec<_> = expressions.collect();
     let columns = expressions.iter().map(|own| own.kind.clone()).collect();
-    let step = Step::Project {
+    let node = PlanNode::Project {
         input: Box::new(joined.relation),
         expressions,
     };
-    Ok(Relation { columns, step })
+    Ok(Relation { columns, node })
 }
 
 fn position(columns: &[usize], column: usize) -> usize {
@@ -281,21 +281,21 @@ fn keys_between(keys: &[(usize, usize)], one: &Leaf, two: &Leaf) -> Vec<(usize, 
 }
 
 /// Removes the columns that are not needed. Returns the new position of each column.
-#[expect(clippy::too_many_lines, reason = "one arm for each kind of step")]
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of plan node")]
 pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Option<usize>>) {
-    let Relation { columns, step } = relation;
-    // Most steps have the columns of their input.
-    let finish = |input: &Relation, step: Step, places: Vec<Option<usize>>| {
+    let Relation { columns, node } = relation;
+    // Most plan nodes have the columns of their input.
+    let finish = |input: &Relation, node: PlanNode, places: Vec<Option<usize>>| {
         let columns = input.columns.clone();
-        (Relation { columns, step }, places)
+        (Relation { columns, node }, places)
     };
     let move_columns = |scalar: &mut Scalar, places: &[Option<usize>]| {
         for_each_column(scalar, &mut |column| {
             *column = places[*column].expect("it was marked");
         });
     };
-    match step {
-        Step::Scan(mut scan) => {
+    match node {
+        PlanNode::Scan(mut scan) => {
             let mut places = vec![None; columns.len()];
             let (mut kept, mut kinds) = (Vec::new(), Vec::new());
             for (index, kind) in columns.into_iter().enumerate() {
@@ -308,11 +308,11 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             scan.columns = kept;
             let relation = Relation {
                 columns: kinds,
-                step: Step::Scan(scan),
+                node: PlanNode::Scan(scan),
             };
             (relation, places)
         }
-        Step::Filter {
+        PlanNode::Filter {
             input,
             mut condition,
         } => {
@@ -321,9 +321,13 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             let (input, places) = prune(*input, &below);
             move_columns(&mut condition, &places);
             let input = Box::new(input);
-            finish(&input.clone(), Step::Filter { input, condition }, places)
+            finish(
+                &input.clone(),
+                PlanNode::Filter { input, condition },
+                places,
+            )
         }
-        Step::Project { input, expressions } => {
+        PlanNode::Project { input, expressions } => {
             let mut below = vec![false; input.columns.len()];
             let mut places = vec![None; columns.len()];
             let mut kept = Vec::new();
@@ -339,14 +343,14 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
                 move_columns(expression, &moved);
             }
             let columns = kept.iter().map(|own| own.kind.clone()).collect();
-            let step = Step::Project {
+            let node = PlanNode::Project {
                 input: Box::new(input),
                 expressions: kept,
             };
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
-        Step::Join(join) => prune_join(*join, needed),
-        Step::Aggregate {
+        PlanNode::Join(join) => prune_join(*join, needed),
+        PlanNode::Aggregate {
             input,
             keys,
             functions,
@@ -360,15 +364,15 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             let place = |column: usize| places[column].expect("it was marked");
             let functions = functions.into_iter();
             let functions = functions.map(|(own, argument)| (own, argument.map(place)));
-            let step = Step::Aggregate {
+            let node = PlanNode::Aggregate {
                 functions: functions.collect(),
                 keys: keys.into_iter().map(place).collect(),
                 input: Box::new(input),
             };
             let places = (0..columns.len()).map(Some).collect();
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
-        Step::Sort {
+        PlanNode::Sort {
             input,
             mut keys,
             fetch,
@@ -382,29 +386,33 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
                 key.column = places[key.column].expect("it was marked");
             }
             let input = Box::new(input);
-            finish(&input.clone(), Step::Sort { input, keys, fetch }, places)
+            finish(
+                &input.clone(),
+                PlanNode::Sort { input, keys, fetch },
+                places,
+            )
         }
-        Step::Limit {
+        PlanNode::Limit {
             input,
             offset,
             fetch,
         } => {
             let (input, places) = prune(*input, needed);
             let input = Box::new(input);
-            let step = Step::Limit {
+            let node = PlanNode::Limit {
                 input: input.clone(),
                 offset,
                 fetch,
             };
-            finish(&input, step, places)
+            finish(&input, node, places)
         }
-        Step::Union(inputs) => {
+        PlanNode::Union(inputs) => {
             // All inputs must keep the same columns.
             let all = vec![true; columns.len()];
             let inputs = inputs.into_iter().map(|input| prune(input, &all).0);
-            let step = Step::Union(inputs.collect());
+            let node = PlanNode::Union(inputs.collect());
             let places = (0..columns.len()).map(Some).collect();
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
     }
 }
@@ -454,12 +462,12 @@ fn prune_join(join: Join, needed: &[bool]) -> (Relation, Vec<Option<usize>>) {
     } else {
         [&*left.columns, &*right.columns].concat()
     };
-    let step = Step::Join(Box::new(Join {
+    let node = PlanNode::Join(Box::new(Join {
         kind,
         left,
         right,
         keys,
         condition,
     }));
-    (Relation { columns, step }, places)
+    (Relation { columns, node }, places)
 }

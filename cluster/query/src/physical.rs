@@ -27,7 +27,7 @@ use datafusion_physical_plan::streaming::StreamingTableExec;
 use datafusion_physical_plan::union::UnionExec;
 use datafusion_physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use pyralog_sql::columnar::{
-    AggregateFunction, Join, JoinKind, Operation, Relation, Scalar, SortColumn, Step,
+    AggregateFunction, Join, JoinKind, Operation, PlanNode, Relation, Scalar, SortColumn,
 };
 
 use crate::cache::CachedSnapshot;
@@ -94,10 +94,10 @@ fn sort(input: Plan, keys: &[SortColumn], fetch: Option<usize>) -> Result<Plan, 
 
 /// Merges the results that an aggregate or a sort has returned for parts of its input.
 fn merge(parts: Plan, relation: &Relation) -> Result<Plan, Failure> {
-    match &relation.step {
-        Step::Sort { keys, fetch, .. } => sort(parts, keys, *fetch),
+    match &relation.node {
+        PlanNode::Sort { keys, fetch, .. } => sort(parts, keys, *fetch),
         // The result of each function is also its intermediate state.
-        Step::Aggregate {
+        PlanNode::Aggregate {
             input,
             keys,
             functions,
@@ -150,8 +150,8 @@ impl Planner<'_> {
             return merge(parts, &relation);
         }
         let kinds = relation.columns;
-        Ok(match relation.step {
-            Step::Scan(scan) => {
+        Ok(match relation.node {
+            PlanNode::Scan(scan) => {
                 let streams = ScanStream::split(
                     scan,
                     filters,
@@ -163,12 +163,12 @@ impl Planner<'_> {
                 let scan = StreamingTableExec::try_new(schema, streams, None, [], false, None)?;
                 Arc::new(scan)
             }
-            Step::Filter { input, condition } => {
+            PlanNode::Filter { input, condition } => {
                 let input = self.plan(*input, filters)?;
                 let condition = Computed::physical(condition, &input.schema(), &self.canceled);
                 Arc::new(FilterExec::try_new(condition, input)?)
             }
-            Step::Project { input, expressions } => {
+            PlanNode::Project { input, expressions } => {
                 let filters = filters.into_iter();
                 let filters =
                     filters.filter_map(|(column, filter)| match expressions[column].operation {
@@ -186,8 +186,8 @@ impl Planner<'_> {
                     input,
                 )?)
             }
-            Step::Join(join) => self.join(*join, filters)?,
-            Step::Aggregate {
+            PlanNode::Join(join) => self.join(*join, filters)?,
+            PlanNode::Aggregate {
                 input,
                 keys,
                 functions,
@@ -199,11 +199,11 @@ impl Planner<'_> {
                 let input = self.plan(*input, filters.collect())?;
                 self.aggregate(input, &keys, &functions)?
             }
-            Step::Sort { input, keys, fetch } => {
+            PlanNode::Sort { input, keys, fetch } => {
                 let filters = if fetch.is_some() { Vec::new() } else { filters };
                 sort(self.plan(*input, filters)?, &keys, fetch)?
             }
-            Step::Limit {
+            PlanNode::Limit {
                 input,
                 offset,
                 fetch,
@@ -211,7 +211,7 @@ impl Planner<'_> {
                 let input = single(self.plan(*input, Vec::new())?);
                 Arc::new(GlobalLimitExec::new(input, offset, fetch))
             }
-            Step::Union(inputs) => {
+            PlanNode::Union(inputs) => {
                 let inputs = inputs
                     .into_iter()
                     .map(|input| self.plan(input, filters.clone()));
@@ -230,7 +230,7 @@ impl Planner<'_> {
         let (group, functions) = aggregate_expressions(&schema, keys, functions)?;
         let filters = vec![None; functions.len()];
         let aggregate = |mode, group, input| {
-            let step = AggregateExec::try_new(
+            let aggregate = AggregateExec::try_new(
                 mode,
                 group,
                 functions.clone(),
@@ -238,7 +238,7 @@ impl Planner<'_> {
                 input,
                 Arc::clone(&schema),
             );
-            step.map(|step| Arc::new(step) as Plan)
+            aggregate.map(|aggregate| Arc::new(aggregate) as Plan)
         };
         if input.output_partitioning().partition_count() == 1 {
             return Ok(aggregate(AggregateMode::Single, group, input)?);

@@ -32,7 +32,7 @@ const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Parts of a table for each thread. Too low: one thread has the last large part. Too high: each part
 /// costs a search and a small batch.
 const PARTS_PER_THREAD: usize = 8;
-/// A filter must exclude one of so many rows at least. Too low: steps get rows that have no match. Too
+/// A filter must exclude one of so many rows at least. Too low: plan nodes get rows that have no match. Too
 /// high: rows are copied for nothing.
 const EXCLUDED_PARTS_MAX: usize = 8;
 

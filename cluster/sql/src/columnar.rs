@@ -8,7 +8,7 @@
 //!                        └─ ColumnarQuery::prepare ─▶ Relation ─ engine ─▶ rows ─ rest of the plan ─▶ rows
 //! ```
 //!
-//! A [`Relation`] contains only steps, types and operators for which a columnar engine can return
+//! A [`Relation`] contains only plan nodes, types and operators for which a columnar engine can return
 //! exactly the values that the row engine returns, with the same scale of each `numeric`. Other
 //! immutable expressions are a [`RowExpression`], which calls the row engine for each row. A part of
 //! the plan that has no such form remains in the plan and runs over the rows of the engine.
@@ -42,13 +42,13 @@ use crate::catalog::Table;
 pub struct Relation {
     /// Types of the columns.
     pub columns: Vec<Kind>,
-    /// Step that returns the rows.
-    pub step: Step,
+    /// Plan node that returns the rows.
+    pub node: PlanNode,
 }
 
-/// Step with those below it.
+/// Plan node with those below it.
 #[derive(Clone, Debug)]
-pub enum Step {
+pub enum PlanNode {
     /// Rows of a table.
     Scan(TableScan),
     /// Rows for which a condition is true.
@@ -194,7 +194,7 @@ impl Relation {
         let input = std::mem::replace(self, Self::empty());
         *self = Self {
             columns,
-            step: Step::Project {
+            node: PlanNode::Project {
                 input: Box::new(input),
                 expressions,
             },
@@ -206,7 +206,7 @@ impl Relation {
         let input = std::mem::replace(self, Self::empty());
         *self = Self {
             columns: input.columns.clone(),
-            step: Step::Filter {
+            node: PlanNode::Filter {
                 input: Box::new(input),
                 condition,
             },
@@ -216,7 +216,7 @@ impl Relation {
     fn empty() -> Self {
         Self {
             columns: Vec::new(),
-            step: Step::Union(Vec::new()),
+            node: PlanNode::Union(Vec::new()),
         }
     }
 }

@@ -66,7 +66,7 @@ pub enum Expression {
     Outer(usize),
     /// Value of the enclosing [`Expression::Let`].
     Operand,
-    /// Result of a later step, while a query is being bound.
+    /// Result of a later plan node, while a query is being bound.
     Pending(Pending),
     /// `NOT`
     Not(Box<Expression>),

@@ -8,7 +8,7 @@
 //!
 //! - `bind` resolves names and types and creates a plan that follows the syntax;
 //! - `optimize` moves conditions to the tables, chooses keys and indexes, and orders joins;
-//! - `execute` has a cursor for each step of a plan. A cursor returns one row at a time, so `LIMIT`
+//! - `execute` has a cursor for each node of a plan. A cursor returns one row at a time, so `LIMIT`
 //!   stops everything below it.
 //!
 //! A [`Prepared`] statement is immutable and can be shared between threads. A [`Portal`] keeps no

@@ -321,7 +321,7 @@ impl PreparedStatement {
 
     /// Returns the query with the lines of `EXPLAIN`.
     fn explain(self, options: ExplainOptions) -> Result<Prepared, SqlError> {
-        let (steps, parameters) = match self.plan {
+        let (root, parameters) = match self.plan {
             StatementPlan::Query(query) => return query.explain(options),
             StatementPlan::Write(_) | StatementPlan::Locking(_) if options.is_analyzed => {
                 let statement = "EXPLAIN ANALYZE of a statement that changes or locks rows";
@@ -334,7 +334,7 @@ impl PreparedStatement {
             }
             _ => return Err(SqlError::unsupported("EXPLAIN of this statement")),
         };
-        Prepared::from_steps(&steps, parameters, options)
+        Prepared::from_explanation(&root, parameters, options)
     }
 
     /// Returns the kind.

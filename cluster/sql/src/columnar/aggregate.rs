@@ -9,11 +9,11 @@ use super::kind::{DECIMAL_DIGITS_MAX, Kind};
 use super::lower::{Lowered, Lowering, has_outer, has_subquery, to_relation};
 use super::row_expression::RowExpression;
 use super::scalar::{Operation, Scalar, case};
-use super::{AggregateFunction, Relation, SortColumn, Step, Unsupported};
+use super::{AggregateFunction, PlanNode, Relation, SortColumn, Unsupported};
 use crate::expression::{
     Aggregate, Call, CallTypes, Comparison, Expression, Function, internal, number,
 };
-use crate::query::plan::AggregateStep;
+use crate::query::plan::AggregateNode;
 use crate::sql_type::{SqlType, TypeModifier};
 
 /// Quotient of a sum and a count.
@@ -218,23 +218,23 @@ fn aggregate(
 }
 
 impl Lowering<'_> {
-    pub(super) fn lower_aggregate(&mut self, step: &AggregateStep) -> Result<Lowered, Unsupported> {
-        let is_plain = matches!(step.sets.as_slice(), [set] if set.len() == step.keys.len());
+    pub(super) fn lower_aggregate(&mut self, node: &AggregateNode) -> Result<Lowered, Unsupported> {
+        let is_plain = matches!(node.sets.as_slice(), [set] if set.len() == node.keys.len());
         if !is_plain {
             return Err(Unsupported("grouping sets"));
         }
-        let mut input = self.lower(&step.input)?;
+        let mut input = self.lower(&node.input)?;
         if input.defaults.is_some() && !input.correlations.is_empty() {
             return Err(Unsupported("aggregate of a single row"));
         }
         let mut keys = Vec::new();
-        for key in &step.keys {
+        for key in &node.keys {
             keys.push(self.value(&mut input, key)?);
         }
         let correlations = correlated_keys(&input)?;
         keys.extend(correlations.iter().map(|(key, _)| key.clone()));
         let mut arguments = Vec::new();
-        for aggregate in &step.aggregates {
+        for aggregate in &node.aggregates {
             let filter = match &aggregate.filter {
                 Some(filter) => Some(self.value(&mut input, filter)?),
                 None => None,
@@ -263,11 +263,11 @@ impl Lowering<'_> {
             functions: Vec::new(),
         };
         let mut results = Vec::new();
-        for (aggregate_call, arguments) in step.aggregates.iter().zip(&arguments) {
+        for (aggregate_call, arguments) in node.aggregates.iter().zip(&arguments) {
             results.push(aggregate(aggregate_call, arguments, kinds, &mut groups)?);
         }
-        if step.aggregates.iter().any(is_distinct) {
-            drop_duplicates(&mut input.relation, &mut groups, &step.aggregates)?;
+        if node.aggregates.iter().any(is_distinct) {
+            drop_duplicates(&mut input.relation, &mut groups, &node.aggregates)?;
         } else {
             input.relation.project(groups.arguments);
         }
@@ -278,25 +278,25 @@ impl Lowering<'_> {
         }));
         let relation = Relation {
             columns,
-            step: Step::Aggregate {
+            node: PlanNode::Aggregate {
                 input: Box::new(input.relation),
                 keys: (0..key_count).collect(),
                 functions: groups.functions,
             },
         };
-        let mut lowered = Lowered::new(relation, (0..step.keys.len()).map(Some).collect());
+        let mut lowered = Lowered::new(relation, (0..node.keys.len()).map(Some).collect());
         // After the functions comes the number of the grouping set.
         results.push(Scalar::constant(Datum::Int4(0), Kind::Int4));
         let first = lowered.relation.add_columns(results);
-        let width = first + step.aggregates.len() + 1;
+        let width = first + node.aggregates.len() + 1;
         lowered.columns.extend((first..width).map(Some));
         for (index, (_, outer)) in correlations.into_iter().enumerate() {
-            let operands = [Expression::Column(step.keys.len() + index), outer];
+            let operands = [Expression::Column(node.keys.len() + index), outer];
             let condition = Expression::Compare(Comparison::Equal, Box::new(operands));
             lowered.correlations.push(condition);
         }
-        if step.keys.is_empty() {
-            let defaults = step.aggregates.iter().map(|aggregate| {
+        if node.keys.is_empty() {
+            let defaults = node.aggregates.iter().map(|aggregate| {
                 if aggregate.function.name == "count" {
                     Datum::Int8(0)
                 } else {
@@ -305,7 +305,7 @@ impl Lowering<'_> {
             });
             lowered.defaults = Some(defaults.chain([Datum::Int4(0)]).collect());
         }
-        let order = (0..step.keys.len()).map(|column| SortColumn {
+        let order = (0..node.keys.len()).map(|column| SortColumn {
             column,
             is_descending: false,
             has_nulls_first: false,
@@ -392,7 +392,7 @@ fn drop_duplicates(
     let input = relation.clone();
     *relation = Relation {
         columns: input.columns.clone(),
-        step: Step::Aggregate {
+        node: PlanNode::Aggregate {
             keys: (0..input.columns.len()).collect(),
             input: Box::new(input),
             functions: Vec::new(),

@@ -16,8 +16,8 @@ use pyralog_types::{Array, ColumnType, Datum, Dimension, decode_cell, encode_cel
 
 use super::aggregate::{MEAN, RESCALE};
 use super::{
-    AggregateFunction, Arithmetic, Join, JoinKind, Kind, Operation, Relation, RowExpression,
-    Scalar, SortColumn, Step, TableScan,
+    AggregateFunction, Arithmetic, Join, JoinKind, Kind, Operation, PlanNode, Relation,
+    RowExpression, Scalar, SortColumn, TableScan,
 };
 use crate::catalog::{Catalog, ObjectId, Table};
 use crate::expression::{
@@ -28,7 +28,7 @@ use crate::{SqlType, TypeModifier};
 
 /// First bytes of an encoding. Another release may compute other results, so it rejects the plan.
 const RELEASE: &str = env!("CARGO_PKG_VERSION");
-/// Maximum nesting of steps and expressions. Too low: large plans run on one member. Too high: they overflow the
+/// Maximum nesting of plan nodes and expressions. Too low: large plans run on one member. Too high: they overflow the
 /// stack of the receiver.
 const DEPTH_MAX: usize = 200;
 
@@ -162,7 +162,7 @@ macro_rules! enum_codec {
 borsh_codec!(bool, u8, u32, i32, usize, String);
 
 struct_codec! {
-    Relation { columns, step }
+    Relation { columns, node }
     TableScan { table, columns, ranges }
     KeyRange { start, end, direction }
     Join { kind, left, right, keys, condition }
@@ -175,7 +175,7 @@ struct_codec! {
 }
 
 enum_codec! {
-    Step {
+    PlanNode {
         0 Scan(scan), 1 Filter { input, condition }, 2 Project { input, expressions }, 3 Join(join),
         4 Aggregate { input, keys, functions }, 5 Sort { input, keys, fetch }, 6 Limit { input, offset, fetch },
         7 Union(inputs),
@@ -420,7 +420,7 @@ mod tests {
     fn nested(depth: usize) -> Relation {
         (0..depth).fold(Relation::empty(), |input, _| Relation {
             columns: Vec::new(),
-            step: Step::Union(vec![input]),
+            node: PlanNode::Union(vec![input]),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Estimates of the rows of a [`Relation`].
 
-use super::{JoinKind, Operation, Relation, Scalar, Step, TableScan};
+use super::{JoinKind, Operation, PlanNode, Relation, Scalar, TableScan};
 use crate::estimate::{Condition, ConditionKind, Estimate};
 
 impl Condition for Scalar {
@@ -22,23 +22,23 @@ impl Relation {
         &self,
         sample: &mut dyn FnMut(&TableScan) -> Result<f64, E>,
     ) -> Result<Estimate, E> {
-        Ok(match &self.step {
-            Step::Scan(scan) => {
+        Ok(match &self.node {
+            PlanNode::Scan(scan) => {
                 let mut table = Estimate::sampled(sample(scan)?);
                 if let Some(key) = scan.table.primary_key() {
                     table.unique_keys = vec![key.iter().map(|column| column.to_index()).collect()];
                 }
                 table.map_columns(|column| scan.columns.iter().position(|own| *own == column))
             }
-            Step::Filter { input, condition } => {
+            PlanNode::Filter { input, condition } => {
                 input.estimate(sample)?.filter(condition.selectivity())
             }
-            Step::Project { input, expressions } => input.estimate(sample)?.map_columns(|column| {
+            PlanNode::Project { input, expressions } => input.estimate(sample)?.map_columns(|column| {
                 let is_column =
                     |own: &Scalar| matches!(own.operation, Operation::Column(own) if own == column);
                 expressions.iter().position(is_column)
             }),
-            Step::Join(join) => {
+            PlanNode::Join(join) => {
                 let width = join.left.columns.len();
                 let (left, right) = (join.left.estimate(sample)?, join.right.estimate(sample)?);
                 let keys = join.keys.iter().flat_map(|(one, two)| [*one, width + two]);
@@ -55,11 +55,11 @@ impl Relation {
                     JoinKind::Full => inner.keep_left(&left).map_columns(|_| None),
                 }
             }
-            Step::Aggregate { input, keys, .. } => input.estimate(sample)?.aggregate(keys.len()),
-            Step::Sort { input, fetch, .. } | Step::Limit { input, fetch, .. } => {
+            PlanNode::Aggregate { input, keys, .. } => input.estimate(sample)?.aggregate(keys.len()),
+            PlanNode::Sort { input, fetch, .. } | PlanNode::Limit { input, fetch, .. } => {
                 input.estimate(sample)?.limit(*fetch)
             }
-            Step::Union(inputs) => {
+            PlanNode::Union(inputs) => {
                 let rows = inputs.iter().map(|input| Ok(input.estimate(sample)?.rows));
                 Estimate::sampled(rows.sum::<Result<_, E>>()?)
             }

@@ -2,7 +2,7 @@
 
 use super::lower::{Lowered, Lowering, has_outer, has_subquery, to_relation};
 use super::scalar::{Operation, Scalar};
-use super::{Join, JoinKind, Relation, Step, Unsupported};
+use super::{Join, JoinKind, PlanNode, Relation, Unsupported};
 use crate::expression::{Comparison, Expression};
 use crate::query::plan::{Join as PlanJoin, JoinKind as PlanJoinKind};
 
@@ -81,8 +81,8 @@ pub(super) fn join(
         keys,
         condition,
     };
-    let step = Step::Join(Box::new(join));
-    Ok((Relation { columns, step }, offset))
+    let node = PlanNode::Join(Box::new(join));
+    Ok((Relation { columns, node }, offset))
 }
 
 fn has_same_scale(one: &Scalar, two: &Scalar) -> bool {
@@ -151,10 +151,10 @@ fn replace_outer(expression: &mut Expression, captures: &[Expression]) {
 }
 
 impl Lowering<'_> {
-    pub(super) fn lower_join(&mut self, step: &PlanJoin) -> Result<Lowered, Unsupported> {
-        let (left, right) = (self.lower(&step.left)?, self.lower(&step.right)?);
+    pub(super) fn lower_join(&mut self, node: &PlanJoin) -> Result<Lowered, Unsupported> {
+        let (left, right) = (self.lower(&node.left)?, self.lower(&node.right)?);
         // The join returns one row for each left row, which an aggregate would merge.
-        let is_lateral_row = step.captures.is_some() && right.defaults.is_some();
+        let is_lateral_row = node.captures.is_some() && right.defaults.is_some();
         if is_lateral_row {
             return Err(Unsupported("lateral aggregate"));
         }
@@ -167,7 +167,7 @@ impl Lowering<'_> {
         let columns: Vec<_> = left.columns.iter().copied().chain(shifted).collect();
         let mut conditions = Vec::new();
         let mut correlations = left.correlations.clone();
-        match &step.captures {
+        match &node.captures {
             Some(captures) => {
                 let captures = captures.iter();
                 let captures: Vec<_> = captures
@@ -180,7 +180,7 @@ impl Lowering<'_> {
                 own
             })),
         }
-        for (one, two) in &step.keys {
+        for (one, two) in &node.keys {
             let one = to_relation(one, &left.columns);
             let mut two = two.clone();
             two.map_columns(&|column| column + plan_width);
@@ -188,11 +188,11 @@ impl Lowering<'_> {
             let operands = Box::new([one, two]);
             conditions.push(Expression::Compare(Comparison::Equal, operands));
         }
-        if let Some(condition) = &step.condition {
+        if let Some(condition) = &node.condition {
             to_relation(condition, &columns).into_conjuncts(&mut conditions);
         }
         let mut later = Vec::new();
-        if step.kind == PlanJoinKind::Inner {
+        if node.kind == PlanJoinKind::Inner {
             (later, conditions) = conditions
                 .into_iter()
                 .partition(|condition| has_outer(condition) || has_subquery(condition));
@@ -204,9 +204,9 @@ impl Lowering<'_> {
         let has_key = conditions
             .iter()
             .any(|condition| split_key(condition, width).is_some());
-        let is_swapped = step.kind == PlanJoinKind::Right
-            || step.kind == PlanJoinKind::Inner && !has_key && is_single(&left);
-        let kind = match step.kind {
+        let is_swapped = node.kind == PlanJoinKind::Right
+            || node.kind == PlanJoinKind::Inner && !has_key && is_single(&left);
+        let kind = match node.kind {
             PlanJoinKind::Inner => JoinKind::Inner,
             PlanJoinKind::Left | PlanJoinKind::Right => JoinKind::Left,
             PlanJoinKind::Full => JoinKind::Full,
@@ -258,21 +258,21 @@ impl Lowering<'_> {
 impl Relation {
     /// Reports whether a column may be NULL.
     pub(super) fn is_nullable(&self, column: usize) -> bool {
-        match &self.step {
-            Step::Scan(scan) => {
+        match &self.node {
+            PlanNode::Scan(scan) => {
                 let position = scan.columns[column];
                 let mut key = scan.table.primary_key().into_iter().flatten();
                 let is_key = key.any(|own| own.to_index() == position);
                 scan.table.columns[position].is_nullable && !is_key
             }
-            Step::Filter { input, .. } | Step::Sort { input, .. } | Step::Limit { input, .. } => {
-                input.is_nullable(column)
-            }
-            Step::Project { input, expressions } => match &expressions[column].operation {
+            PlanNode::Filter { input, .. }
+            | PlanNode::Sort { input, .. }
+            | PlanNode::Limit { input, .. } => input.is_nullable(column),
+            PlanNode::Project { input, expressions } => match &expressions[column].operation {
                 Operation::Column(column) => input.is_nullable(*column),
                 _ => true,
             },
-            Step::Join(join) => match join.kind {
+            PlanNode::Join(join) => match join.kind {
                 JoinKind::Semi | JoinKind::Anti => join.left.is_nullable(column),
                 JoinKind::Full => true,
                 JoinKind::Inner | JoinKind::Left => {
@@ -284,11 +284,11 @@ impl Relation {
                     }
                 }
             },
-            Step::Aggregate { input, keys, .. } => match keys.get(column) {
+            PlanNode::Aggregate { input, keys, .. } => match keys.get(column) {
                 Some(key) => input.is_nullable(*key),
                 None => true,
             },
-            Step::Union(_) => true,
+            PlanNode::Union(_) => true,
         }
     }
 }

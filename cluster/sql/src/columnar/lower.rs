@@ -7,23 +7,23 @@ use pyralog_types::Datum;
 use super::join::{JoinSides, join};
 use super::kind::Kind;
 use super::scalar::{Operation, Scalar};
-use super::{JoinKind, Relation, SortColumn, Step, TableScan, Unsupported};
+use super::{JoinKind, PlanNode, Relation, SortColumn, TableScan, Unsupported};
 use crate::expression::{Comparison, Expression, Operator, Subquery, SubqueryKind};
 use crate::query::plan::{Distinct, Limit, Project, RowVersions, Scan, SetOperator, Sort};
 use crate::query::{Plan, SetOperation, key_ranges};
 use crate::session::Environment;
 use crate::stack::with_step;
 
-/// Maximum number of steps, because each use of a `WITH` query is a copy. Too low: long queries run
+/// Maximum number of plan nodes, because each use of a `WITH` query is a copy. Too low: long queries run
 /// in the row engine. Too high: nested `WITH` queries grow exponentially.
-const STEPS_MAX: usize = 500;
+const NODE_COUNT_MAX: usize = 500;
 
 /// Translator of one query.
 pub(super) struct Lowering<'e> {
     pub(super) environment: &'e Environment<'e>,
     /// Plans of the `WITH` queries by their numbers.
     pub(super) ctes: Vec<(usize, Plan)>,
-    pub(super) step_count: usize,
+    pub(super) node_count: usize,
 }
 
 /// Translated plan.
@@ -97,7 +97,7 @@ impl Lowered {
         let input = self.relation.clone();
         self.relation = Relation {
             columns: input.columns.clone(),
-            step: Step::Sort {
+            node: PlanNode::Sort {
                 input: Box::new(input),
                 keys,
                 // The limit itself drops all rows.
@@ -117,10 +117,10 @@ impl Lowered {
 }
 
 impl Lowering<'_> {
-    /// Translates a step and those below it.
+    /// Translates a plan node and those below it.
     pub(super) fn lower(&mut self, plan: &Plan) -> Result<Lowered, Unsupported> {
-        self.step_count += 1;
-        if self.step_count > STEPS_MAX {
+        self.node_count += 1;
+        if self.node_count > NODE_COUNT_MAX {
             return Err(Unsupported("long query"));
         }
         with_step(|| match plan {
@@ -133,7 +133,7 @@ impl Lowering<'_> {
             }
             Plan::Project(project) => self.lower_project(project),
             Plan::Join(join) => self.lower_join(join),
-            Plan::Aggregate(step) => self.lower_aggregate(step),
+            Plan::Aggregate(node) => self.lower_aggregate(node),
             Plan::Sort(sort) => self.lower_sort(sort),
             Plan::Limit(limit) => self.lower_limit(limit),
             Plan::Distinct(distinct) => self.lower_distinct(distinct),
@@ -155,7 +155,7 @@ impl Lowering<'_> {
                 let plan = plan.clone();
                 self.lower(&plan)
             }
-            _ => Err(Unsupported("step")),
+            _ => Err(Unsupported("node")),
         })
     }
 
@@ -195,7 +195,7 @@ impl Lowering<'_> {
         }
         let relation = Relation {
             columns: kinds.collect(),
-            step: Step::Scan(TableScan {
+            node: PlanNode::Scan(TableScan {
                 table,
                 columns: positions,
                 ranges,
@@ -506,7 +506,7 @@ impl Lowering<'_> {
         input.sort(fetch.and_then(|fetch| fetch.checked_add(offset)));
         input.relation = Relation {
             columns: input.relation.columns.clone(),
-            step: Step::Limit {
+            node: PlanNode::Limit {
                 input: Box::new(input.relation),
                 offset,
                 fetch,
@@ -553,7 +553,7 @@ impl Lowering<'_> {
         }
         let relation = Relation {
             columns: kinds,
-            step: Step::Union(sides.map(|side| side.relation).into()),
+            node: PlanNode::Union(sides.map(|side| side.relation).into()),
         };
         let union = Lowered::new(relation, (0..width).map(Some).collect());
         if operation.is_all {
@@ -582,7 +582,7 @@ fn distinct_rows(mut input: Lowered) -> Result<Lowered, Unsupported> {
     }
     let relation = Relation {
         columns: kinds,
-        step: Step::Aggregate {
+        node: PlanNode::Aggregate {
             input: Box::new(input.relation),
             keys: used,
             functions: Vec::new(),

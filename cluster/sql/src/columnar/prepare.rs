@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pyralog_types::{Datum, SqlError};
 
 use super::lower::Lowering;
-use super::{Relation, Step};
+use super::{PlanNode, Relation};
 use crate::expression::{Evaluator, Expression, Volatility};
 use crate::query::{Limits, Plan, Portal, Prepared, Run, bind_unoptimized};
 use crate::session::Environment;
@@ -50,7 +50,7 @@ impl ColumnarQuery {
             let mut lowering = Lowering {
                 environment,
                 ctes: Vec::new(),
-                step_count: 0,
+                node_count: 0,
             };
             offload(&mut plan, true, &mut lowering, &mut relations)?;
             Ok(plan)
@@ -115,15 +115,15 @@ fn set_in(
 
 /// Reports whether the engine reads a table and returns fewer rows than it has, or others.
 fn is_useful(relation: &Relation) -> bool {
-    match &relation.step {
-        Step::Scan(_) => false,
-        Step::Project { input, .. } => is_useful(input),
-        Step::Union(inputs) => inputs.iter().any(is_useful),
+    match &relation.node {
+        PlanNode::Scan(_) => false,
+        PlanNode::Project { input, .. } => is_useful(input),
+        PlanNode::Union(inputs) => inputs.iter().any(is_useful),
         _ => true,
     }
 }
 
-/// Reports whether a step reads its whole input before it returns a row.
+/// Reports whether a plan node reads its whole input before it returns a row.
 fn needs_all_rows(plan: &Plan) -> bool {
     match plan {
         Plan::Project(project) => needs_all_rows(&project.input),
@@ -132,8 +132,8 @@ fn needs_all_rows(plan: &Plan) -> bool {
     }
 }
 
-/// Replaces steps by external scans, as high as possible. The rows must come in the order of the row
-/// engine, unless any order is right: a step above may keep the first of several rows.
+/// Replaces plan nodes by external scans, as high as possible. The rows must come in the order of the row
+/// engine, unless any order is right: a plan node above may keep the first of several rows.
 fn offload(
     plan: &mut Plan,
     is_order_free: bool,
@@ -162,7 +162,7 @@ fn offload(
         return Ok(());
     }
     match plan {
-        // Conditions of these steps must reach the tables.
+        // Conditions of these plan nodes must reach the tables.
         Plan::Join(_) => Ok(()),
         Plan::Filter(filter) if !needs_all_rows(&filter.input) => Ok(()),
         Plan::Limit(limit) if !needs_all_rows(&limit.input) => Ok(()),

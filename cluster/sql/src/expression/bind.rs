@@ -1,7 +1,7 @@
 //! Binding: from syntax trees to expressions with types.
 //!
 //! A binder knows the columns in [`Scope`], and the [`Clause`] in which the expression stands.
-//! Aggregates, window functions and functions with several rows are steps of the query, not of the
+//! Aggregates, window functions and functions with several rows are plan nodes of the query, not of the
 //! expression: the binder collects them and leaves a [`Pending`] result in their place.
 
 mod aggregate;
@@ -64,7 +64,7 @@ pub(crate) struct Binder<'a> {
     pub(crate) accesses: RefCell<Vec<RelationAccess>>,
 }
 
-/// Result of a step of the query that is not placed yet.
+/// Result of a plan node of the query that is not placed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pending {
     /// Aggregate function.
@@ -121,7 +121,7 @@ impl Clause {
     }
 }
 
-/// Steps of the query that expressions need.
+/// Plan nodes of the query that expressions need.
 #[derive(Debug, Default)]
 pub(crate) struct Collected {
     pub(crate) aggregates: Vec<Aggregate>,
@@ -194,14 +194,14 @@ impl<'a> Binder<'a> {
     /// Runs a nested step, unless the nesting is too deep.
     pub(crate) fn nested<T>(
         &self,
-        step: impl FnOnce() -> Result<T, SqlError>,
+        node: impl FnOnce() -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
         let depth = self.depth.get();
         if depth >= DEPTH_MAX {
             return Err(too_complex());
         }
         self.depth.set(depth + 1);
-        let result = with_step(step);
+        let result = with_step(node);
         self.depth.set(depth);
         result
     }

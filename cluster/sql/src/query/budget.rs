@@ -84,7 +84,7 @@ impl Drop for PoolShare {
 /// Limits of an execution.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Maximum work: about one unit for each row that a step handles, and for each function call.
+    /// Maximum work: about one unit for each row that a plan node handles, and for each function call.
     /// Too low: large reports end with an error. Too high: one statement keeps a processor busy.
     pub work_units: usize,
     /// Maximum memory for sorted, grouped and joined rows. Too low: as above. Too high: a few
@@ -125,7 +125,7 @@ pub(crate) struct Budget {
     limits: Limits,
 }
 
-/// Memory that a step has reserved. It is free again when this value is dropped.
+/// Memory that a plan node has reserved. It is free again when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     memory: Arc<AtomicUsize>,

@@ -1,6 +1,6 @@
-//! Execution: a cursor for each step of a plan.
+//! Execution: a cursor for each node of a plan.
 //!
-//! A cursor returns one row at a time. It keeps its step and the outer values, but neither storage
+//! A cursor returns one row at a time. It keeps its plan node and the outer values, but neither storage
 //! nor session, which each call passes.
 
 mod aggregate;
@@ -27,18 +27,18 @@ use super::plan::{Filter, Plan, Project, RowVersions, Values};
 use super::run::Run;
 use crate::session::Environment;
 
-/// Row of a step.
+/// Row of a plan node.
 pub(crate) type Row = Vec<Datum>;
 /// Outer values that a query uses.
 pub(crate) type Outer = Arc<[Datum]>;
 
-/// Rows of a step that are not taken yet.
+/// Rows of a plan node that are not taken yet.
 pub(crate) trait Cursor: Send {
     /// Takes the next row.
     fn next(&mut self, environment: &Environment<'_>, run: &Run) -> Result<Option<Row>, SqlError>;
 }
 
-/// Starts the execution of a step and of those below it.
+/// Starts the execution of a plan node and of those below it.
 pub(crate) fn open(plan: &Plan, outer: &Outer) -> Box<dyn Cursor> {
     let outer = Arc::clone(outer);
     match plan {
@@ -70,14 +70,14 @@ pub(crate) fn open(plan: &Plan, outer: &Outer) -> Box<dyn Cursor> {
             Box::new(join::LateralCursor::new(join, outer))
         }
         Plan::Join(join) => Box::new(join::JoinCursor::new(join, outer)),
-        Plan::Aggregate(step) => Box::new(aggregate::AggregateCursor::new(step, outer)),
-        Plan::Window(step) => Box::new(window::WindowCursor::new(step, outer)),
+        Plan::Aggregate(node) => Box::new(aggregate::AggregateCursor::new(node, outer)),
+        Plan::Window(node) => Box::new(window::WindowCursor::new(node, outer)),
         Plan::Sort(sort) => Box::new(sort::SortCursor::new(sort, outer)),
         Plan::Distinct(distinct) => Box::new(sort::DistinctCursor::new(distinct, outer)),
         Plan::Limit(limit) => Box::new(sort::LimitCursor::new(limit, outer)),
         Plan::SetOperation(operation) => Box::new(combine::CombineCursor::new(operation, &outer)),
-        Plan::Counted(step) => Box::new(count::CountedCursor::new(step, &outer)),
-        Plan::Analyze(step) => Box::new(count::AnalyzeCursor::new(step, outer)),
+        Plan::Counted(node) => Box::new(count::CountedCursor::new(node, &outer)),
+        Plan::Analyze(node) => Box::new(count::AnalyzeCursor::new(node, outer)),
         Plan::ColumnarScan(number, _) => Box::new(ColumnarCursor(*number)),
     }
 }

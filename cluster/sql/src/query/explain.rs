@@ -1,23 +1,23 @@
-//! `EXPLAIN`: the steps of a statement as text or JSON.
+//! `EXPLAIN`: the plan nodes of a statement as text or JSON.
 //!
 //! ```text
 //! Plan ─ Explainer ─▶ Node ─ render ─▶ lines
 //! ```
 //!
-//! Steps have the names of PostgreSQL's equivalent plan nodes. There are no costs, because
-//! the optimizer has no statistics. `ANALYZE` puts a counter above each step that is shown, and runs
-//! the query before its steps are shown.
+//! Plan nodes have the names of their equivalents in PostgreSQL. There are no costs, because
+//! the optimizer has no statistics. `ANALYZE` puts a counter above each plan node that is shown, and runs
+//! the query before its plan nodes are shown.
 
 mod expression;
-mod step;
+mod plan;
 
 use std::fmt::Write as _;
 
 use pyralog_types::{Datum, Jsonb, SqlError, SqlState, Text};
 
-pub(crate) use self::step::Explainer;
+pub(crate) use self::plan::Explainer;
 use super::plan::{Analyze, Plan, Values};
-use super::run::StepCounts;
+use super::run::NodeCounts;
 use crate::expression::{Expression, quote_identifier};
 use crate::stack::with_step;
 
@@ -68,7 +68,7 @@ impl ExplainOptions {
             match name.as_str() {
                 "analyze" => parsed.is_analyzed = is_on,
                 "verbose" => parsed.is_verbose = is_on,
-                // There are no costs, and no times of single steps.
+                // There are no costs, and no times of single plan nodes.
                 "costs" | "timing" | "summary" => {}
                 "buffers" | "settings" | "wal" if !is_on => {}
                 "buffers" | "settings" | "wal" => {
@@ -85,23 +85,23 @@ impl ExplainOptions {
     }
 }
 
-/// Step as `EXPLAIN` shows it.
+/// Plan node as `EXPLAIN` shows it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Node {
     /// First line, such as `Index Scan using orders_pkey on orders`.
     title: String,
-    /// Heading of a step that is no plain input, such as `InitPlan 1 (returns $0)`.
+    /// Heading of a plan node that is no plain input, such as `InitPlan 1 (returns $0)`.
     label: Option<String>,
     /// Properties that the title contains, for JSON.
     names: Vec<(&'static str, String)>,
     /// Other properties.
     details: Vec<(&'static str, Vec<String>)>,
-    counts: Option<StepCounts>,
+    counts: Option<NodeCounts>,
     inputs: Vec<Node>,
 }
 
 impl Node {
-    /// Creates a step whose title is its type.
+    /// Creates a plan node whose title is its type.
     pub(crate) fn new(node_type: &str, inputs: Vec<Self>) -> Self {
         Self {
             title: node_type.to_owned(),
@@ -111,7 +111,7 @@ impl Node {
         }
     }
 
-    /// Creates a step that changes a table.
+    /// Creates a plan node that changes a table.
     pub(crate) fn change(operation: &str, table: &str, input: Self) -> Self {
         let mut node = Self::new("ModifyTable", vec![input]);
         node.title = format!("{operation} on {}", quote_identifier(table));
@@ -125,7 +125,7 @@ impl Node {
         self
     }
 
-    /// Adds steps before the others.
+    /// Adds plan nodes before the others.
     pub(crate) fn insert_inputs(&mut self, inputs: Vec<Self>) {
         self.inputs.splice(0..0, inputs);
     }
@@ -139,11 +139,11 @@ impl Node {
         self.names[0].1 == node_type
     }
 
-    /// Writes the step and those below it. Its title begins at a column.
+    /// Writes the plan node and those below it. Its title begins at a column.
     fn write_text(&self, column: usize, lines: &mut Lines) -> Result<(), SqlError> {
         let counts = match self.counts {
             None => String::new(),
-            Some(StepCounts { loops: 0, .. }) => " (never executed)".to_owned(),
+            Some(NodeCounts { loops: 0, .. }) => " (never executed)".to_owned(),
             Some(counts) => format!(
                 " (actual rows={} loops={})",
                 counts.rows_per_loop(),
@@ -171,7 +171,7 @@ impl Node {
         Ok(())
     }
 
-    /// Writes the step as an object whose brace begins at a column.
+    /// Writes the plan node as an object whose brace begins at a column.
     fn write_json(&self, column: usize, lines: &mut Lines) -> Result<(), SqlError> {
         let names = self.names.iter().map(|(name, value)| (*name, quote(value)));
         let label = self
@@ -305,7 +305,7 @@ pub(super) fn lines_plan(lines: &[String]) -> Plan {
 /// Returns a plan whose rows are the explanation of another one.
 pub(super) fn explain(mut plan: Plan, options: ExplainOptions) -> Result<Plan, SqlError> {
     if options.is_analyzed {
-        step::count_steps(&mut plan);
+        plan::count_nodes(&mut plan);
         let input = plan;
         return Ok(Plan::Analyze(Analyze { input, options }.into()));
     }

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use pyralog_types::SqlError;
 
 use super::bind::too_complex;
-use super::plan::{AggregateStep, Distinct, Filter, Limit, Plan, SetOperation, Sort, With};
+use super::plan::{AggregateNode, Distinct, Filter, Limit, Plan, SetOperation, Sort, With};
 use crate::expression::{Expression, extract_common, replace_nulls, simplify};
 use crate::stack::{with_depth, with_step};
 
@@ -125,7 +125,7 @@ fn uses_only(condition: &Expression, mut rule: impl FnMut(usize) -> bool) -> boo
     is_valid
 }
 
-/// Reports whether a condition can move below a step with these expressions.
+/// Reports whether a condition can move below a plan node with these expressions.
 fn is_movable(condition: &Expression, expressions: &[Expression]) -> bool {
     let mut used = Vec::new();
     uses_only(condition, |column| {
@@ -141,11 +141,11 @@ fn is_movable(condition: &Expression, expressions: &[Expression]) -> bool {
     })
 }
 
-/// Applies conditions on the columns of a step as far down as possible.
+/// Applies conditions on the columns of a plan node as far down as possible.
 fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
     match plan {
-        Plan::Filter(step) => {
-            let Filter { input, condition } = Arc::unwrap_or_clone(step);
+        Plan::Filter(node) => {
+            let Filter { input, condition } = Arc::unwrap_or_clone(node);
             let mut own = Vec::new();
             condition.into_conjuncts(&mut own);
             let (volatile, own): (Vec<_>, Vec<_>) =
@@ -157,38 +157,38 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
                 filter(filter(push(input, own), volatile), conditions)
             }
         }
-        Plan::Project(step) => {
-            let step = Arc::unwrap_or_clone(step);
+        Plan::Project(node) => {
+            let node = Arc::unwrap_or_clone(node);
             let (mut below, above): (Vec<_>, Vec<_>) = conditions
                 .into_iter()
-                .partition(|condition| is_movable(condition, &step.expressions));
+                .partition(|condition| is_movable(condition, &node.expressions));
             for condition in &mut below {
-                condition.substitute_columns(&|column| step.expressions[column].clone());
+                condition.substitute_columns(&|column| node.expressions[column].clone());
             }
-            filter(push(step.input, below).project(step.expressions), above)
+            filter(push(node.input, below).project(node.expressions), above)
         }
-        Plan::Join(step) => join::push_join(Arc::unwrap_or_clone(step), conditions),
-        Plan::Aggregate(step) => push_aggregate(Arc::unwrap_or_clone(step), conditions),
-        Plan::Window(step) => {
-            let mut step = Arc::unwrap_or_clone(step);
-            step.input = push(step.input, Vec::new());
-            filter(Plan::Window(step.into()), conditions)
+        Plan::Join(node) => join::push_join(Arc::unwrap_or_clone(node), conditions),
+        Plan::Aggregate(node) => push_aggregate(Arc::unwrap_or_clone(node), conditions),
+        Plan::Window(node) => {
+            let mut node = Arc::unwrap_or_clone(node);
+            node.input = push(node.input, Vec::new());
+            filter(Plan::Window(node.into()), conditions)
         }
-        Plan::ProjectSet(step) => {
-            let mut step = Arc::unwrap_or_clone(step);
-            let width = step.input.width();
+        Plan::ProjectSet(node) => {
+            let mut node = Arc::unwrap_or_clone(node);
+            let width = node.input.width();
             let (below, above): (Vec<_>, Vec<_>) = conditions
                 .into_iter()
                 .partition(|condition| uses_only(condition, |column| column < width));
-            step.input = push(step.input, below);
-            filter(Plan::ProjectSet(step.into()), above)
+            node.input = push(node.input, below);
+            filter(Plan::ProjectSet(node.into()), above)
         }
-        Plan::Sort(step) => {
-            let Sort { input, keys, limit } = Arc::unwrap_or_clone(step);
+        Plan::Sort(node) => {
+            let Sort { input, keys, limit } = Arc::unwrap_or_clone(node);
             order::sort(push(input, conditions), keys, limit)
         }
-        Plan::Distinct(step) => {
-            let Distinct { input, keys } = Arc::unwrap_or_clone(step);
+        Plan::Distinct(node) => {
+            let Distinct { input, keys } = Arc::unwrap_or_clone(node);
             if keys.is_none() {
                 let input = push(input, conditions);
                 return Plan::Distinct(Distinct { input, keys }.into());
@@ -196,23 +196,23 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
             let input = push(input, Vec::new());
             filter(Plan::Distinct(Distinct { input, keys }.into()), conditions)
         }
-        Plan::Limit(step) => {
-            let mut step: Limit = Arc::unwrap_or_clone(step);
-            if let (Plan::Sort(sort), None, None) = (&mut step.input, &step.offset, &step.ties) {
-                Arc::make_mut(sort).limit.clone_from(&step.limit);
+        Plan::Limit(node) => {
+            let mut node: Limit = Arc::unwrap_or_clone(node);
+            if let (Plan::Sort(sort), None, None) = (&mut node.input, &node.offset, &node.ties) {
+                Arc::make_mut(sort).limit.clone_from(&node.limit);
             }
-            step.input = push(step.input, Vec::new());
-            filter(Plan::Limit(step.into()), conditions)
+            node.input = push(node.input, Vec::new());
+            filter(Plan::Limit(node.into()), conditions)
         }
-        Plan::SetOperation(step) => {
-            let mut step: SetOperation = Arc::unwrap_or_clone(step);
-            step.left = push(step.left, conditions.clone());
-            step.right = push(step.right, conditions);
-            Plan::SetOperation(step.into())
+        Plan::SetOperation(node) => {
+            let mut node: SetOperation = Arc::unwrap_or_clone(node);
+            node.left = push(node.left, conditions.clone());
+            node.right = push(node.right, conditions);
+            Plan::SetOperation(node.into())
         }
-        Plan::With(step) => {
-            let mut step: With = Arc::unwrap_or_clone(step);
-            for cte in &mut step.ctes {
+        Plan::With(node) => {
+            let mut node: With = Arc::unwrap_or_clone(node);
+            for cte in &mut node.ctes {
                 let plan = std::mem::replace(&mut cte.plan, Plan::one_row());
                 cte.plan = push(plan, Vec::new());
                 if let Some((recursion, _)) = &mut cte.recursion {
@@ -220,8 +220,8 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
                     *recursion = push(plan, Vec::new());
                 }
             }
-            step.body = push(step.body, conditions);
-            Plan::With(step.into())
+            node.body = push(node.body, conditions);
+            Plan::With(node.into())
         }
         Plan::Scan(scan) => Plan::Scan(access::choose(&scan, conditions).into()),
         Plan::VirtualScan(scan) => {
@@ -237,8 +237,8 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
 }
 
 /// Applies conditions on keys that all groups have before the rows are grouped.
-fn push_aggregate(mut step: AggregateStep, conditions: Vec<Expression>) -> Plan {
-    let sets = step.sets.clone();
+fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan {
+    let sets = node.sets.clone();
     let is_key = |column: usize| sets.iter().all(|set| set.contains(&column));
     let (mut below, above): (Vec<_>, Vec<_>) = conditions.into_iter().partition(|condition| {
         let mut has_column = false;
@@ -246,8 +246,8 @@ fn push_aggregate(mut step: AggregateStep, conditions: Vec<Expression>) -> Plan 
         has_column && uses_only(condition, is_key)
     });
     for condition in &mut below {
-        condition.substitute_columns(&|column| step.keys[column].clone());
+        condition.substitute_columns(&|column| node.keys[column].clone());
     }
-    step.input = push(step.input, below);
-    filter(Plan::Aggregate(step.into()), above)
+    node.input = push(node.input, below);
+    filter(Plan::Aggregate(node.into()), above)
 }

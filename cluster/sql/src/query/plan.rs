@@ -1,7 +1,7 @@
-//! Plans: the steps of a query.
+//! Plans: the nodes of a query.
 //!
-//! Each step takes rows from others and returns rows. An expression of a step refers to the columns
-//! of its input by their index. Steps are shared, so an execution copies nothing.
+//! Each plan node takes rows from others and returns rows. An expression of a plan node refers to the columns
+//! of its input by their index. Plan nodes are shared, so an execution copies nothing.
 
 use std::sync::Arc;
 
@@ -43,9 +43,9 @@ pub enum Plan {
     /// Pairs of rows.
     Join(Arc<Join>),
     /// Groups.
-    Aggregate(Arc<AggregateStep>),
+    Aggregate(Arc<AggregateNode>),
     /// Further columns from window functions.
-    Window(Arc<WindowStep>),
+    Window(Arc<WindowNode>),
     /// Sorted rows.
     Sort(Arc<Sort>),
     /// Rows without duplicates.
@@ -195,7 +195,7 @@ pub(crate) struct Cte {
     pub(crate) number: usize,
     pub(crate) name: Arc<str>,
     pub(crate) plan: Plan,
-    /// Step that is repeated with the rows of the last round, and whether duplicates are dropped.
+    /// Plan node that is repeated with the rows of the last round, and whether duplicates are dropped.
     pub(crate) recursion: Option<(Plan, bool)>,
 }
 
@@ -244,7 +244,7 @@ pub struct Join {
 
 /// Groups of rows. The columns are the keys, the aggregates, and the number of the grouping set.
 #[derive(Clone, Debug)]
-pub struct AggregateStep {
+pub struct AggregateNode {
     pub(crate) input: Plan,
     pub(crate) keys: Vec<Expression>,
     /// Indexes of the keys by which each set groups; others are NULL.
@@ -254,7 +254,7 @@ pub struct AggregateStep {
 
 /// Further columns from window functions.
 #[derive(Clone, Debug)]
-pub struct WindowStep {
+pub struct WindowNode {
     pub(crate) input: Plan,
     pub(crate) calls: Vec<WindowCall>,
 }
@@ -426,8 +426,8 @@ impl Plan {
             Self::Project(project) => project.expressions.len(),
             Self::ProjectSet(set) => set.input.width() + set.calls.len(),
             Self::Join(join) => join.left.width() + join.right.width(),
-            Self::Aggregate(step) => step.keys.len() + step.aggregates.len() + 1,
-            Self::Window(step) => step.input.width() + step.calls.len(),
+            Self::Aggregate(node) => node.keys.len() + node.aggregates.len() + 1,
+            Self::Window(node) => node.input.width() + node.calls.len(),
             Self::Sort(sort) => sort.input.width(),
             Self::Distinct(distinct) => distinct.input.width(),
             Self::Limit(limit) => limit.input.width(),

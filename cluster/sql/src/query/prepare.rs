@@ -288,13 +288,13 @@ impl Prepared {
         let plan = with_depth(self.depth, || {
             explain(Arc::unwrap_or_clone(self.plan), options)
         })?;
-        // `Analyze` adds a level, and `Counted` adds one above each step.
+        // `Analyze` adds a level, and `Counted` adds one above each plan node.
         let depth = 2 * self.depth + 1;
         Ok(Self::explanation(plan, depth, self.parameters, options))
     }
 
     /// Returns the query with the lines of an explained statement that writes.
-    pub(crate) fn from_steps(
+    pub(crate) fn from_explanation(
         node: &Node,
         parameters: Vec<SqlType>,
         options: ExplainOptions,
@@ -330,8 +330,8 @@ impl Prepared {
         }
     }
 
-    /// Returns the steps for `EXPLAIN`.
-    pub(crate) fn explain_steps(&self, options: ExplainOptions) -> Result<Node, SqlError> {
+    /// Returns the plan nodes for `EXPLAIN`.
+    pub(crate) fn explain_plan(&self, options: ExplainOptions) -> Result<Node, SqlError> {
         let explain = || Explainer::new(options, &[]).explain(&mut (*self.plan).clone());
         with_depth(self.depth, explain)
     }

@@ -30,18 +30,18 @@ pub struct Run {
     past: RefCell<BTreeMap<usize, Arc<Past>>>,
     /// Rows of other engines by the numbers of their queries.
     sources: RefCell<Vec<RowSource>>,
-    /// Rows of the counted steps.
-    pub(super) counts: RefCell<Vec<StepCounts>>,
+    /// Rows of the counted plan nodes.
+    pub(super) counts: RefCell<Vec<NodeCounts>>,
 }
 
-/// Number of rows that a step has returned, and of its executions.
+/// Number of rows that a plan node has returned, and of its executions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StepCounts {
+pub(crate) struct NodeCounts {
     pub(crate) rows: u64,
     pub(crate) loops: u64,
 }
 
-impl StepCounts {
+impl NodeCounts {
     /// Returns the average number of rows of an execution, rounded.
     pub(crate) fn rows_per_loop(self) -> u64 {
         (self.rows + self.loops / 2)
@@ -255,14 +255,14 @@ impl Run {
         Ok(past)
     }
 
-    /// Counts a request for a row of a step.
-    pub(super) fn count(&self, step: usize, is_first: bool, has_row: bool) {
+    /// Counts a request for a row of a plan node.
+    pub(super) fn count(&self, number: usize, is_first: bool, has_row: bool) {
         let mut counts = self.counts.borrow_mut();
-        if counts.len() <= step {
-            counts.resize(step + 1, StepCounts::default());
+        if counts.len() <= number {
+            counts.resize(number + 1, NodeCounts::default());
         }
-        counts[step].loops += u64::from(is_first);
-        counts[step].rows += u64::from(has_row);
+        counts[number].loops += u64::from(is_first);
+        counts[number].rows += u64::from(has_row);
     }
 
     /// Returns an evaluator for a row of a query.

@@ -9,7 +9,7 @@ use crate::query::{ExplainOptions, Explainer, Node, Plan};
 use crate::stack::with_depth;
 
 impl BoundWrite {
-    /// Returns the steps of the statement. `WITH` queries that write belong to the last one.
+    /// Returns the plan nodes of the statement. `WITH` queries that write belong to the last one.
     pub(crate) fn explain(&self, options: ExplainOptions) -> Result<Node, SqlError> {
         with_depth(self.depth, || {
             let (mut ctes, mut last) = (Vec::new(), Node::default());
@@ -72,9 +72,9 @@ fn add_conflict(node: &mut Node, conflict: &BoundConflict, rules: &TableRules) {
 }
 
 impl LockingQuery {
-    /// Returns the steps of the query.
+    /// Returns the plan nodes of the query.
     pub(crate) fn explain(&self, options: ExplainOptions) -> Result<Node, SqlError> {
-        let input = self.prepared.explain_steps(options)?;
+        let input = self.prepared.explain_plan(options)?;
         Ok(Node::new("LockRows", vec![input]))
     }
 }

@@ -9,7 +9,7 @@ use super::select::Outputs;
 use super::{Context, name};
 use crate::expression::bind::{Clause, Collected, ExpressionBinder, Pending, unsupported_syntax};
 use crate::expression::{Comparison, Expression};
-use crate::query::plan::{AggregateStep, Plan};
+use crate::query::plan::{AggregateNode, Plan};
 use crate::query::scope::ScopeRelation;
 
 /// Maximum number of grouping sets, as in PostgreSQL.
@@ -178,7 +178,7 @@ impl Groups {
             .collect()
     }
 
-    /// Adds the step, and replaces everything that refers to the rows before it.
+    /// Adds the plan node, and replaces everything that refers to the rows before it.
     pub(super) fn apply(
         mut self,
         input: Plan,
@@ -211,13 +211,13 @@ impl Groups {
         for set in &mut collected.sets {
             set.arguments.iter_mut().try_for_each(&mut regroup)?;
         }
-        let step = AggregateStep {
+        let node = AggregateNode {
             input,
             keys: self.keys,
             sets: self.sets,
             aggregates: std::mem::take(&mut collected.aggregates),
         };
-        Ok(Plan::Aggregate(Arc::new(step)))
+        Ok(Plan::Aggregate(Arc::new(node)))
     }
 
     /// Adds columns of tables whose primary key is grouped by: they have one value in each group.

@@ -1,10 +1,10 @@
-//! `SELECT`: the steps between `FROM` and `LIMIT`.
+//! `SELECT`: the plan nodes between `FROM` and `LIMIT`.
 //!
 //! ```text
 //! FROM ─ WHERE ─ groups ─ HAVING ─ windows ─ functions with several rows ─ columns ─ DISTINCT ─ ORDER BY
 //! ```
 //!
-//! The expressions are bound to the columns of `FROM` first. Each step then replaces the results
+//! The expressions are bound to the columns of `FROM` first. Each plan node then replaces the results
 //! that it provides.
 
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use crate::expression::bind::{
 };
 use crate::expression::{Expression, TypedExpression};
 use crate::position::Locate as _;
-use crate::query::plan::{Distinct, Plan, ProjectSet, Sort, SortKey, WindowStep};
+use crate::query::plan::{Distinct, Plan, ProjectSet, Sort, SortKey, WindowNode};
 use crate::query::scope::{Scope, ScopeColumn};
 use crate::sql_type::SqlType;
 
-/// Expressions of a `SELECT` that the steps change.
+/// Expressions of a `SELECT` that the plan nodes change.
 pub(crate) struct Outputs {
     pub(crate) values: Vec<TypedExpression>,
     pub(crate) columns: Vec<OutputColumn>,
@@ -265,11 +265,11 @@ fn add_windows(
     for set in &mut collected.sets {
         set.arguments.iter_mut().try_for_each(&mut place)?;
     }
-    let step = WindowStep {
+    let node = WindowNode {
         input: plan,
         calls: std::mem::take(&mut collected.windows),
     };
-    Ok(Plan::Window(Arc::new(step)))
+    Ok(Plan::Window(Arc::new(node)))
 }
 
 /// Adds the results of functions with several rows. Those in the arguments of others come first.

@@ -9,7 +9,7 @@ use super::sort::{compare_keys, key_values};
 use super::{Cursor, Outer, Row, open};
 use crate::expression::{Aggregate, AggregateState, Evaluator};
 use crate::query::budget::Reservation;
-use crate::query::plan::AggregateStep;
+use crate::query::plan::AggregateNode;
 use crate::query::run::Run;
 use crate::session::Environment;
 
@@ -86,17 +86,17 @@ impl Accumulator {
 /// Groups.
 pub(super) struct AggregateCursor {
     input: Box<dyn Cursor>,
-    step: Arc<AggregateStep>,
+    node: Arc<AggregateNode>,
     outer: Outer,
     groups: Option<std::collections::btree_map::IntoIter<(usize, Row), Vec<Accumulator>>>,
     memory: Option<Reservation>,
 }
 
 impl AggregateCursor {
-    pub(super) fn new(step: &Arc<AggregateStep>, outer: Outer) -> Self {
+    pub(super) fn new(node: &Arc<AggregateNode>, outer: Outer) -> Self {
         Self {
-            input: open(&step.input, &outer),
-            step: Arc::clone(step),
+            input: open(&node.input, &outer),
+            node: Arc::clone(node),
             outer,
             groups: None,
             memory: None,
@@ -109,29 +109,29 @@ impl AggregateCursor {
         environment: &Environment<'_>,
         run: &Run,
     ) -> Result<BTreeMap<(usize, Row), Vec<Accumulator>>, SqlError> {
-        let step = Arc::clone(&self.step);
+        let node = Arc::clone(&self.node);
         let mut memory = run.budget.reserve(0)?;
         let evaluator = run.evaluator(environment, &self.outer);
         let start = || {
-            step.aggregates
+            node.aggregates
                 .iter()
                 .map(Accumulator::new)
                 .collect::<Vec<_>>()
         };
         let mut groups = BTreeMap::new();
-        for (number, set) in step.sets.iter().enumerate() {
+        for (number, set) in node.sets.iter().enumerate() {
             if set.is_empty() {
                 // There is always one group of all rows.
-                let key = vec![Datum::Null; step.keys.len()];
+                let key = vec![Datum::Null; node.keys.len()];
                 groups.insert((number, key), start());
             }
         }
         while let Some(row) = self.input.next(environment, run)? {
             run.charge_row(environment)?;
-            let keys = step.keys.iter().map(|key| evaluator.evaluate(key, &row));
+            let keys = node.keys.iter().map(|key| evaluator.evaluate(key, &row));
             let mut keys = keys.collect::<Result<Row, _>>()?;
-            for (number, set) in step.sets.iter().enumerate() {
-                let key = if step.sets.len() == 1 && set.len() == step.keys.len() {
+            for (number, set) in node.sets.iter().enumerate() {
+                let key = if node.sets.len() == 1 && set.len() == node.keys.len() {
                     std::mem::take(&mut keys)
                 } else {
                     let mut key = vec![Datum::Null; keys.len()];
@@ -144,11 +144,11 @@ impl AggregateCursor {
                     std::collections::btree_map::Entry::Occupied(group) => group.into_mut(),
                     std::collections::btree_map::Entry::Vacant(group) => {
                         memory.add_row(&group.key().1)?;
-                        memory.add(step.aggregates.len() * size_of::<Accumulator>())?;
+                        memory.add(node.aggregates.len() * size_of::<Accumulator>())?;
                         group.insert(start())
                     }
                 };
-                for (accumulator, aggregate) in group.iter_mut().zip(&step.aggregates) {
+                for (accumulator, aggregate) in group.iter_mut().zip(&node.aggregates) {
                     accumulator.add(aggregate, &row, &evaluator, &mut memory)?;
                 }
             }
@@ -169,7 +169,7 @@ impl Cursor for AggregateCursor {
         };
         run.charge_row(environment)?;
         let evaluator = run.evaluator(environment, &self.outer);
-        for (accumulator, aggregate) in accumulators.into_iter().zip(&self.step.aggregates) {
+        for (accumulator, aggregate) in accumulators.into_iter().zip(&self.node.aggregates) {
             row.push(accumulator.finish(aggregate, &evaluator)?);
         }
         row.push(Datum::Int4(i32::try_from(number).unwrap_or(i32::MAX)));

@@ -10,7 +10,7 @@ use crate::query::plan::{Analyze, Counted};
 use crate::query::run::Run;
 use crate::session::Environment;
 
-/// Rows of a step, which it counts.
+/// Rows of a plan node, which it counts.
 pub(super) struct CountedCursor {
     input: Box<dyn Cursor>,
     number: usize,
@@ -18,10 +18,10 @@ pub(super) struct CountedCursor {
 }
 
 impl CountedCursor {
-    pub(super) fn new(step: &Counted, outer: &Outer) -> Self {
+    pub(super) fn new(counted: &Counted, outer: &Outer) -> Self {
         Self {
-            input: open(&step.input, outer),
-            number: step.number,
+            input: open(&counted.input, outer),
+            number: counted.number,
             is_started: false,
         }
     }
@@ -38,15 +38,15 @@ impl Cursor for CountedCursor {
 
 /// Lines of the explanation. The query runs before the first one.
 pub(super) struct AnalyzeCursor {
-    step: Arc<Analyze>,
+    analyze: Arc<Analyze>,
     outer: Outer,
     lines: Option<std::vec::IntoIter<String>>,
 }
 
 impl AnalyzeCursor {
-    pub(super) fn new(step: &Arc<Analyze>, outer: Outer) -> Self {
+    pub(super) fn new(analyze: &Arc<Analyze>, outer: Outer) -> Self {
         Self {
-            step: Arc::clone(step),
+            analyze: Arc::clone(analyze),
             outer,
             lines: None,
         }
@@ -54,13 +54,13 @@ impl AnalyzeCursor {
 
     fn analyze(&self, environment: &Environment<'_>, run: &Run) -> Result<Vec<String>, SqlError> {
         let start = environment.session.clock_time();
-        let mut cursor = open(&self.step.input, &self.outer);
+        let mut cursor = open(&self.analyze.input, &self.outer);
         while cursor.next(environment, run)?.is_some() {
             run.charge_row(environment)?;
         }
         let micros = environment.session.clock_time().get() - start.get();
-        let (options, counts) = (self.step.options, run.counts.borrow());
-        let node = Explainer::new(options, &counts).explain(&mut self.step.input.clone())?;
+        let (options, counts) = (self.analyze.options, run.counts.borrow());
+        let node = Explainer::new(options, &counts).explain(&mut self.analyze.input.clone())?;
         node.render(options, Some(micros))
     }
 }

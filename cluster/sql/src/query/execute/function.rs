@@ -88,16 +88,16 @@ impl Cursor for FunctionCursor {
 /// Rows with the results of functions in the select list.
 pub(super) struct ProjectSetCursor {
     input: Box<dyn Cursor>,
-    step: Arc<ProjectSet>,
+    node: Arc<ProjectSet>,
     outer: Outer,
     current: Option<(Row, Vec<SetRows>)>,
 }
 
 impl ProjectSetCursor {
-    pub(super) fn new(step: &Arc<ProjectSet>, outer: Outer) -> Self {
+    pub(super) fn new(node: &Arc<ProjectSet>, outer: Outer) -> Self {
         Self {
-            input: open(&step.input, &outer),
-            step: Arc::clone(step),
+            input: open(&node.input, &outer),
+            node: Arc::clone(node),
             outer,
             current: None,
         }
@@ -122,7 +122,7 @@ impl Cursor for ProjectSetCursor {
             };
             let evaluator = run.evaluator(environment, &self.outer);
             let sets = self
-                .step
+                .node
                 .calls
                 .iter()
                 .map(|call| call_set(call, &row, &evaluator));

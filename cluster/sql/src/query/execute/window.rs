@@ -9,23 +9,23 @@ use super::sort::{compare_keys, key_values};
 use super::{Cursor, Outer, Row, collect, open};
 use crate::expression::{AggregateFunction, AggregateState, Evaluator, WindowCall, WindowFunction};
 use crate::query::budget::Reservation;
-use crate::query::plan::{Exclusion, FrameBound, FrameUnits, WindowStep};
+use crate::query::plan::{Exclusion, FrameBound, FrameUnits, WindowNode};
 use crate::query::run::Run;
 use crate::session::Environment;
 
 /// Rows with the results of window functions.
 pub(super) struct WindowCursor {
     input: Box<dyn Cursor>,
-    step: Arc<WindowStep>,
+    node: Arc<WindowNode>,
     outer: Outer,
     rows: Option<(std::vec::IntoIter<Row>, Reservation)>,
 }
 
 impl WindowCursor {
-    pub(super) fn new(step: &Arc<WindowStep>, outer: Outer) -> Self {
+    pub(super) fn new(node: &Arc<WindowNode>, outer: Outer) -> Self {
         Self {
-            input: open(&step.input, &outer),
-            step: Arc::clone(step),
+            input: open(&node.input, &outer),
+            node: Arc::clone(node),
             outer,
             rows: None,
         }
@@ -39,9 +39,9 @@ impl Cursor for WindowCursor {
         }
         let (mut rows, mut memory) = collect(&mut *self.input, environment, run)?;
         let evaluator = run.evaluator(environment, &self.outer);
-        memory.add(rows.len() * self.step.calls.len() * size_of::<Datum>())?;
+        memory.add(rows.len() * self.node.calls.len() * size_of::<Datum>())?;
         let mut results = Vec::new();
-        for call in &self.step.calls {
+        for call in &self.node.calls {
             results.push(calculate(call, &rows, &evaluator)?);
         }
         for result in results {

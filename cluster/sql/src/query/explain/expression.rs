@@ -327,7 +327,7 @@ impl Explainer<'_> {
         }
     }
 
-    /// Writes the name of a subquery, which becomes a step of its own.
+    /// Writes the name of a subquery, which becomes a plan node of its own.
     fn write_subquery(
         &mut self,
         subquery: &Subquery,

@@ -47,7 +47,7 @@ pub(super) fn estimate(plan: &Plan) -> Estimate {
     Estimate::assumed(rows(plan))
 }
 
-/// Estimates the number of rows of a step.
+/// Estimates the number of rows of a plan node.
 pub(super) fn rows(plan: &Plan) -> f64 {
     match plan {
         #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
@@ -68,7 +68,7 @@ pub(super) fn rows(plan: &Plan) -> f64 {
         Plan::CteScan(_) | Plan::ColumnarScan(..) => 100.0,
         Plan::With(with) => rows(&with.body),
         Plan::Counted(counted) => rows(&counted.input),
-        Plan::Analyze(step) => rows(&step.input),
+        Plan::Analyze(node) => rows(&node.input),
         Plan::Filter(filter) => rows(&filter.input) * filter.condition.selectivity(),
         Plan::Project(project) => rows(&project.input),
         Plan::ProjectSet(set) => rows(&set.input) * 10.0,
@@ -87,8 +87,8 @@ pub(super) fn rows(plan: &Plan) -> f64 {
                 pairs.keep_left(&left).rows
             }
         }
-        Plan::Aggregate(step) => estimate(&step.input).aggregate(step.keys.len()).rows,
-        Plan::Window(step) => rows(&step.input),
+        Plan::Aggregate(node) => estimate(&node.input).aggregate(node.keys.len()).rows,
+        Plan::Window(node) => rows(&node.input),
         Plan::Sort(sort) => rows(&sort.input),
         Plan::Distinct(distinct) => rows(&distinct.input) * 0.5,
         Plan::Limit(limit) => {

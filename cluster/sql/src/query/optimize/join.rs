@@ -13,7 +13,7 @@ use crate::query::plan::{Join, JoinKind, Plan};
 
 /// Relation of a group.
 struct Leaf {
-    /// Step with its own conditions.
+    /// Plan node with its own conditions.
     plan: Plan,
     /// The same before the conditions chose an access, if it is a table or system relation.
     table: Option<(Plan, Vec<Expression>)>,

@@ -24,7 +24,7 @@ pub(super) fn sort(mut input: Plan, keys: Vec<SortKey>, limit: Option<Expression
     Plan::Sort(Arc::new(Sort { input, keys, limit }))
 }
 
-/// Makes a step return sorted rows, if its table can be read in this order.
+/// Makes a plan node return sorted rows, if its table can be read in this order.
 fn is_sorted(plan: &mut Plan, keys: &[(usize, &SortKey)], has_limit: bool) -> bool {
     match plan {
         Plan::Filter(filter) => is_sorted(&mut Arc::make_mut(filter).input, keys, has_limit),

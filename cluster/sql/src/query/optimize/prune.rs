@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::expression::Expression;
-use crate::query::plan::{AggregateStep, Join, Plan, SetOperator, SortKey, WindowStep};
+use crate::query::plan::{AggregateNode, Join, Plan, SetOperator, SortKey, WindowNode};
 
 /// Marks the columns of an expression.
 fn mark(expression: &Expression, needed: &mut [bool]) {
@@ -16,7 +16,7 @@ fn mark_keys(keys: &[SortKey], needed: &mut [bool]) {
     }
 }
 
-/// Removes what is not needed from a step and those below it.
+/// Removes what is not needed from a plan node and those below it.
 pub(super) fn prune(plan: &mut Plan, needed: &[bool]) {
     match plan {
         Plan::Values(_)
@@ -38,8 +38,8 @@ pub(super) fn prune(plan: &mut Plan, needed: &[bool]) {
             for cte in &mut with.ctes {
                 let all = vec![true; cte.plan.width()];
                 prune(&mut cte.plan, &all);
-                if let Some((step, _)) = &mut cte.recursion {
-                    prune(step, &all);
+                if let Some((node, _)) = &mut cte.recursion {
+                    prune(node, &all);
                 }
             }
             prune(&mut with.body, needed);
@@ -72,8 +72,8 @@ pub(super) fn prune(plan: &mut Plan, needed: &[bool]) {
             prune(&mut set.input, &below);
         }
         Plan::Join(join) => prune_join(Arc::make_mut(join), needed),
-        Plan::Aggregate(step) => prune_aggregate(Arc::make_mut(step)),
-        Plan::Window(step) => prune_window(Arc::make_mut(step), needed),
+        Plan::Aggregate(node) => prune_aggregate(Arc::make_mut(node)),
+        Plan::Window(node) => prune_window(Arc::make_mut(node), needed),
         Plan::Sort(sort) => {
             let sort = Arc::make_mut(sort);
             let mut needed = needed.to_vec();
@@ -126,22 +126,22 @@ fn prune_join(join: &mut Join, needed: &[bool]) {
     prune(&mut join.right, right);
 }
 
-fn prune_aggregate(step: &mut AggregateStep) {
-    let mut below = vec![false; step.input.width()];
-    step.keys.iter().for_each(|key| mark(key, &mut below));
-    for aggregate in &step.aggregates {
+fn prune_aggregate(node: &mut AggregateNode) {
+    let mut below = vec![false; node.input.width()];
+    node.keys.iter().for_each(|key| mark(key, &mut below));
+    for aggregate in &node.aggregates {
         let expressions = aggregate.arguments.iter().chain(&aggregate.filter);
         expressions
             .chain(&aggregate.direct)
             .for_each(|part| mark(part, &mut below));
         mark_keys(&aggregate.order, &mut below);
     }
-    prune(&mut step.input, &below);
+    prune(&mut node.input, &below);
 }
 
-fn prune_window(step: &mut WindowStep, needed: &[bool]) {
-    let mut below = needed[..step.input.width()].to_vec();
-    for call in &step.calls {
+fn prune_window(node: &mut WindowNode, needed: &[bool]) {
+    let mut below = needed[..node.input.width()].to_vec();
+    for call in &node.calls {
         let expressions = call
             .arguments
             .iter()
@@ -150,5 +150,5 @@ fn prune_window(step: &mut WindowStep, needed: &[bool]) {
         expressions.for_each(|part| mark(part, &mut below));
         mark_keys(&call.order, &mut below);
     }
-    prune(&mut step.input, &below);
+    prune(&mut node.input, &below);
 }

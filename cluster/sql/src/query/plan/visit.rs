@@ -1,4 +1,4 @@
-//! Visits of the steps below a step, and of its expressions.
+//! Visits of the inputs of a plan node, and of its expressions.
 
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl Bounds {
 }
 
 impl Plan {
-    /// Passes each expression of the step to `visit`.
+    /// Passes each expression of the plan node to `visit`.
     pub(crate) fn try_for_each_expression_mut(
         &mut self,
         visit: &mut Visit<'_>,
@@ -110,14 +110,14 @@ impl Plan {
                     .try_for_each(|captures| visit_all(captures, visit))?;
                 join.condition.iter_mut().try_for_each(visit)
             }
-            Self::Aggregate(step) => {
-                let step = Arc::make_mut(step);
-                visit_all(&mut step.keys, visit)?;
-                let mut aggregates = step.aggregates.iter_mut();
+            Self::Aggregate(node) => {
+                let node = Arc::make_mut(node);
+                visit_all(&mut node.keys, visit)?;
+                let mut aggregates = node.aggregates.iter_mut();
                 aggregates.try_for_each(|aggregate| visit_aggregate(aggregate, visit))
             }
-            Self::Window(step) => {
-                let mut calls = Arc::make_mut(step).calls.iter_mut();
+            Self::Window(node) => {
+                let mut calls = Arc::make_mut(node).calls.iter_mut();
                 calls.try_for_each(|call| visit_window(call, visit))
             }
             Self::Sort(sort) => {
@@ -139,7 +139,7 @@ impl Plan {
         }
     }
 
-    /// Passes each step directly below this one to `visit`.
+    /// Passes each plan node directly below this one to `visit`.
     pub(crate) fn try_for_each_input_mut(
         &mut self,
         visit: &mut dyn FnMut(&mut Self) -> Result<(), SqlError>,
@@ -155,8 +155,8 @@ impl Plan {
                 let with = Arc::make_mut(with);
                 for cte in &mut with.ctes {
                     visit(&mut cte.plan)?;
-                    if let Some((step, _)) = &mut cte.recursion {
-                        visit(step)?;
+                    if let Some((node, _)) = &mut cte.recursion {
+                        visit(node)?;
                     }
                 }
                 visit(&mut with.body)
@@ -169,8 +169,8 @@ impl Plan {
                 visit(&mut join.left)?;
                 visit(&mut join.right)
             }
-            Self::Aggregate(step) => visit(&mut Arc::make_mut(step).input),
-            Self::Window(step) => visit(&mut Arc::make_mut(step).input),
+            Self::Aggregate(node) => visit(&mut Arc::make_mut(node).input),
+            Self::Window(node) => visit(&mut Arc::make_mut(node).input),
             Self::Sort(sort) => visit(&mut Arc::make_mut(sort).input),
             Self::Distinct(distinct) => visit(&mut Arc::make_mut(distinct).input),
             Self::Limit(limit) => visit(&mut Arc::make_mut(limit).input),
@@ -180,7 +180,7 @@ impl Plan {
                 visit(&mut operation.right)
             }
             Self::Counted(counted) => visit(&mut Arc::make_mut(counted).input),
-            Self::Analyze(step) => visit(&mut Arc::make_mut(step).input),
+            Self::Analyze(node) => visit(&mut Arc::make_mut(node).input),
         }
     }
 

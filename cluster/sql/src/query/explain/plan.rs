@@ -1,4 +1,4 @@
-//! Steps of a plan with the names of PostgreSQL's.
+//! Nodes of a plan with the names of PostgreSQL's.
 
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use super::{ExplainOptions, Node};
 use crate::catalog::{IndexTerm, RowKey, Table};
 use crate::expression::{Expression, quote_identifier};
 use crate::query::plan::{
-    Access, AggregateStep, Bounds, Counted, Cte, FunctionScan, FunctionSource, Join, JoinKind,
+    Access, AggregateNode, Bounds, Counted, Cte, FunctionScan, FunctionSource, Join, JoinKind,
     Plan, RowVersions, Scan, SetOperation, SetOperator, With,
 };
-use crate::query::run::StepCounts;
+use crate::query::run::NodeCounts;
 use crate::stack::with_step;
 
-/// Kind of a step that reads a relation.
+/// Kind of a plan node that reads a relation.
 #[derive(Clone, Copy)]
 struct ScanKind {
     node_type: &'static str,
@@ -31,21 +31,21 @@ const TABLE_SCAN: ScanKind = ScanKind {
 /// State of explaining a statement.
 pub(crate) struct Explainer<'c> {
     options: ExplainOptions,
-    /// Rows of the steps that were counted.
-    counts: &'c [StepCounts],
+    /// Rows of the plan nodes that were counted.
+    counts: &'c [NodeCounts],
     /// Names of the relations so far, to tell two uses of a table apart.
     relations: Vec<String>,
     /// Set if columns are shown with their relations, because there are several.
     is_qualified: bool,
     subplan_count: usize,
-    /// Subqueries of the current step.
+    /// Subqueries of the current plan node.
     subplans: Vec<Node>,
 }
 
 type Explained = (Node, Names);
 
 impl<'c> Explainer<'c> {
-    pub(crate) fn new(options: ExplainOptions, counts: &'c [StepCounts]) -> Self {
+    pub(crate) fn new(options: ExplainOptions, counts: &'c [NodeCounts]) -> Self {
         Self {
             options,
             counts,
@@ -61,7 +61,7 @@ impl<'c> Explainer<'c> {
         let mut count = 0;
         count_relations(plan, &mut count)?;
         self.is_qualified = count > 1;
-        Ok(self.step(plan, &[]).0)
+        Ok(self.plan_node(plan, &[]).0)
     }
 
     /// Explains a subquery of an expression, and returns its number.
@@ -74,7 +74,7 @@ impl<'c> Explainer<'c> {
         self.subplan_count += 1;
         let number = self.subplan_count;
         let outer = std::mem::take(&mut self.subplans);
-        let (node, _) = self.step(plan, captures);
+        let (node, _) = self.plan_node(plan, captures);
         let label = if is_constant {
             format!("InitPlan {number} (returns ${})", number - 1)
         } else {
@@ -110,11 +110,11 @@ impl<'c> Explainer<'c> {
         names.collect()
     }
 
-    /// Explains a step with those below it, and returns the names of its columns.
-    fn step(&mut self, plan: &Plan, outer: &[Arc<str>]) -> Explained {
+    /// Explains a plan node with those below it, and returns the names of its columns.
+    fn plan_node(&mut self, plan: &Plan, outer: &[Arc<str>]) -> Explained {
         with_step(|| {
             let before = std::mem::take(&mut self.subplans);
-            let (mut node, names) = self.step_inner(plan, outer);
+            let (mut node, names) = self.plan_node_inner(plan, outer);
             // Values that are calculated once come before the inputs.
             let own = std::mem::replace(&mut self.subplans, before);
             let is_first = |node: &Node| {
@@ -128,8 +128,8 @@ impl<'c> Explainer<'c> {
         })
     }
 
-    #[expect(clippy::too_many_lines, reason = "one arm for each kind of step")]
-    fn step_inner(&mut self, plan: &Plan, outer: &[Arc<str>]) -> Explained {
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of plan node")]
+    fn plan_node_inner(&mut self, plan: &Plan, outer: &[Arc<str>]) -> Explained {
         match plan {
             Plan::Values(values) => {
                 if let [row] = values.rows.as_slice() {
@@ -181,12 +181,12 @@ impl<'c> Explainer<'c> {
             }
             Plan::With(with) => self.with(with, outer),
             Plan::Filter(filter) => {
-                let (mut node, names) = self.step(&filter.input, outer);
+                let (mut node, names) = self.plan_node(&filter.input, outer);
                 self.filter(&mut node, Some(&filter.condition), &names, outer);
                 (node, names)
             }
             Plan::Project(project) => {
-                let (mut node, names) = self.step(&project.input, outer);
+                let (mut node, names) = self.plan_node(&project.input, outer);
                 let scope = Scope::new(&names, outer);
                 let values = project.expressions.iter();
                 let values: Vec<_> = values.map(|value| self.text(value, scope)).collect();
@@ -197,7 +197,7 @@ impl<'c> Explainer<'c> {
                 (node, values.into_iter().map(Into::into).collect())
             }
             Plan::ProjectSet(set) => {
-                let (input, mut names) = self.step(&set.input, outer);
+                let (input, mut names) = self.plan_node(&set.input, outer);
                 let calls = set.calls.iter();
                 let calls = calls.map(|call| self.set_call(call, Scope::new(&names, outer)).into());
                 let calls: Names = calls.collect();
@@ -205,17 +205,17 @@ impl<'c> Explainer<'c> {
                 (Node::new("ProjectSet", vec![input]), names)
             }
             Plan::Join(join) => self.join(join, outer),
-            Plan::Aggregate(step) => self.aggregate_step(step, outer),
-            Plan::Window(step) => {
-                let (input, mut names) = self.step(&step.input, outer);
-                let calls = step.calls.iter();
+            Plan::Aggregate(grouping) => self.aggregate_node(grouping, outer),
+            Plan::Window(window) => {
+                let (input, mut names) = self.plan_node(&window.input, outer);
+                let calls = window.calls.iter();
                 let calls = calls.map(|call| self.window(call, Scope::new(&names, outer)).into());
                 let calls: Names = calls.collect();
                 names.extend(calls);
                 (Node::new("WindowAgg", vec![input]), names)
             }
             Plan::Sort(sort) => {
-                let (input, names) = self.step(&sort.input, outer);
+                let (input, names) = self.plan_node(&sort.input, outer);
                 let mut node = Node::new("Sort", vec![input]);
                 let scope = Scope::new(&names, outer);
                 let keys = sort.keys.iter().map(|key| self.sort_key(key, scope));
@@ -223,7 +223,7 @@ impl<'c> Explainer<'c> {
                 (node, names)
             }
             Plan::Distinct(distinct) => {
-                let (input, names) = self.step(&distinct.input, outer);
+                let (input, names) = self.plan_node(&distinct.input, outer);
                 if distinct.keys.is_some() {
                     return (Node::new("Unique", vec![input]), names);
                 }
@@ -233,22 +233,22 @@ impl<'c> Explainer<'c> {
                 (node, names)
             }
             Plan::Limit(limit) => {
-                let (input, names) = self.step(&limit.input, outer);
+                let (input, names) = self.plan_node(&limit.input, outer);
                 (Node::new("Limit", vec![input]), names)
             }
             Plan::SetOperation(operation) => self.set_operation(operation, outer),
             Plan::Counted(counted) => {
-                let (mut node, names) = self.step(&counted.input, outer);
+                let (mut node, names) = self.plan_node(&counted.input, outer);
                 let counts = self.counts.get(counted.number).copied();
                 node.counts = Some(counts.unwrap_or_default());
                 (node, names)
             }
-            // An explanation is the outermost step, and explains only those below it.
-            Plan::Analyze(step) => self.step(&step.input, outer),
+            // An explanation is the outermost plan node, and explains only those below it.
+            Plan::Analyze(analyze) => self.plan_node(&analyze.input, outer),
         }
     }
 
-    /// Creates a step that reads a relation, and returns the name for its columns.
+    /// Creates a plan node that reads a relation, and returns the name for its columns.
     fn relation(&mut self, kind: ScanKind, name: &str, alias: Option<&str>) -> (Node, String) {
         let mut node = Node::new(kind.node_type, Vec::new());
         let own = self.relation_name(alias.unwrap_or(name));
@@ -399,7 +399,7 @@ impl<'c> Explainer<'c> {
     }
 
     fn with(&mut self, with: &With, outer: &[Arc<str>]) -> Explained {
-        let (mut node, names) = self.step(&with.body, outer);
+        let (mut node, names) = self.plan_node(&with.body, outer);
         let ctes = with.ctes.iter().map(|cte| self.cte(cte, outer));
         let ctes: Vec<_> = ctes.collect();
         node.insert_inputs(ctes);
@@ -407,23 +407,23 @@ impl<'c> Explainer<'c> {
     }
 
     fn cte(&mut self, cte: &Cte, outer: &[Arc<str>]) -> Node {
-        let (mut node, _) = self.step(&cte.plan, outer);
-        if let Some((step, _)) = &cte.recursion {
-            let (step, _) = self.step(step, outer);
-            node = Node::new("Recursive Union", vec![node, step]);
+        let (mut node, _) = self.plan_node(&cte.plan, outer);
+        if let Some((recursion, _)) = &cte.recursion {
+            let (recursion, _) = self.plan_node(recursion, outer);
+            node = Node::new("Recursive Union", vec![node, recursion]);
         }
         node.with_label(format!("CTE {}", cte.name))
     }
 
     fn join(&mut self, join: &Join, outer: &[Arc<str>]) -> Explained {
-        let (left, mut names) = self.step(&join.left, outer);
+        let (left, mut names) = self.plan_node(&join.left, outer);
         let (right, right_names) = match &join.captures {
-            None => self.step(&join.right, outer),
+            None => self.plan_node(&join.right, outer),
             Some(captures) => {
                 let scope = Scope::new(&names, outer);
                 let captures = captures.iter().map(|value| self.text(value, scope).into());
                 let captures: Names = captures.collect();
-                self.step(&join.right, &captures)
+                self.plan_node(&join.right, &captures)
             }
         };
         let keys = join.keys.iter().map(|(one, two)| {
@@ -461,15 +461,15 @@ impl<'c> Explainer<'c> {
         (node, names)
     }
 
-    fn aggregate_step(&mut self, step: &AggregateStep, outer: &[Arc<str>]) -> Explained {
-        let (input, names) = self.step(&step.input, outer);
+    fn aggregate_node(&mut self, grouping: &AggregateNode, outer: &[Arc<str>]) -> Explained {
+        let (input, names) = self.plan_node(&grouping.input, outer);
         let scope = Scope::new(&names, outer);
-        let keys = step.keys.iter().map(|key| self.text(key, scope).into());
+        let keys = grouping.keys.iter().map(|key| self.text(key, scope).into());
         let keys: Names = keys.collect();
-        let aggregates = step.aggregates.iter();
+        let aggregates = grouping.aggregates.iter();
         let aggregates = aggregates.map(|call| self.aggregate(call, scope).into());
         let aggregates: Names = aggregates.collect();
-        let node = match step.sets.as_slice() {
+        let node = match grouping.sets.as_slice() {
             [set] if set.is_empty() => Node::new("Aggregate", vec![input]),
             sets => {
                 let mut node = hash_aggregate(input);
@@ -494,13 +494,13 @@ impl<'c> Explainer<'c> {
     }
 
     fn set_operation(&mut self, operation: &SetOperation, outer: &[Arc<str>]) -> Explained {
-        let mut inputs = vec![self.step(&operation.right, outer).0];
+        let mut inputs = vec![self.plan_node(&operation.right, outer).0];
         let mut left = &operation.left;
         while let Some(inner) = operation.union_below(left) {
-            inputs.push(self.step(&inner.right, outer).0);
+            inputs.push(self.plan_node(&inner.right, outer).0);
             left = &inner.left;
         }
-        let (first, names) = self.step(left, outer);
+        let (first, names) = self.plan_node(left, outer);
         inputs.push(first);
         inputs.reverse();
         let all = if operation.is_all { " All" } else { "" };
@@ -558,7 +558,7 @@ fn all(conditions: Vec<String>) -> String {
     }
 }
 
-/// Adds a condition to those that the rows of a step fulfil.
+/// Adds a condition to those that the rows of a plan node fulfil.
 fn add_filter(node: &mut Node, condition: String) {
     let name = if node.is("Result") {
         "One-Time Filter"
@@ -575,7 +575,7 @@ fn add_filter(node: &mut Node, condition: String) {
     }
 }
 
-/// Passes each subquery of the expressions of a step to `visit`.
+/// Passes each subquery of the expressions of a plan node to `visit`.
 fn try_for_each_subquery(
     plan: &mut Plan,
     visit: &mut dyn FnMut(&mut Plan) -> Result<(), SqlError>,
@@ -603,8 +603,8 @@ fn count_relations(plan: &mut Plan, count: &mut usize) -> Result<(), SqlError> {
     plan.try_for_each_input_mut(&mut |input| count_relations(input, count))
 }
 
-/// Puts a counter above each step that is shown.
-pub(super) fn count_steps(plan: &mut Plan) {
+/// Puts a counter above each plan node that is shown.
+pub(super) fn count_nodes(plan: &mut Plan) {
     let mut next = 0;
     let counted = add_counter(plan, &mut next);
     counted.expect("the visit returns no errors");
@@ -621,7 +621,7 @@ fn add_counter(plan: &mut Plan, next: &mut usize) -> Result<(), SqlError> {
 
 fn add_counters_below(plan: &mut Plan, next: &mut usize) -> Result<(), SqlError> {
     try_for_each_subquery(plan, &mut |plan| add_counter(plan, next))?;
-    // The queries of a chain of unions are inputs of one step.
+    // The queries of a chain of unions are inputs of one plan node.
     let mut has_union = match plan {
         Plan::SetOperation(operation) => operation.union_below(&operation.left).is_some(),
         _ => false,

@@ -179,6 +179,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("testnet/crashes", TestSupport, &[Seeds]),
     ("testnet/deps", Tidy, &[]),
     ("testnet/e2e", Testnet, TESTNET_DEPENDENCIES),
+    (
+        "testnet/fixtures",
+        TestSupport,
+        &[Primitives, Records, Types, Sql],
+    ),
     ("testnet/kit", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
     ("testnet/seeds", Seeds, &[]),
@@ -208,12 +213,14 @@ impl Policy {
 
     /// Reports whether the crate may depend on a crate of `other`.
     pub(crate) fn may_use(&self, other: Component) -> bool {
-        self.may_use.contains(&other)
+        self.may_use.contains(&other) || (self.component, other) == (Fuzz, TestSupport)
     }
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        matches!(other, Sim | Seeds | TestSupport) || self.may_use(other)
+        // The tests of the ledger run the sequencer of rollups, which depends on the ledger.
+        let is_within_chain = (self.component, other) == (Chain, Chain);
+        matches!(other, Sim | Seeds | TestSupport) || is_within_chain || self.may_use(other)
     }
 
     /// Reports whether the crate is pure: no async, clock, randomness, hash maps or IO.

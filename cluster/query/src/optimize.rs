@@ -1,12 +1,12 @@
 //! Order of joins, and columns that nobody needs.
 //!
-//! Inner joins next to each other are one group of relations. The pair with the fewest estimated rows
-//! is joined first, again and again, until one relation is left.
+//! Inner joins next to each other are one group of relations. [`join_order`] chooses their order.
 
-use pyralog_sql::columnar::{Join, JoinKind, Operation, Relation, Scalar, Step};
+use pyralog_sql::columnar::{Join, JoinKind, Operation, PlanNode, Relation, Scalar};
+use pyralog_sql::estimate::{JoinInput, join_order};
 
 use crate::error::Failure;
-use crate::estimate::{Estimate, Estimator, joined};
+use crate::estimate::Estimator;
 use crate::expression::for_each_column;
 use crate::or_clauses::extract_filter;
 
@@ -21,15 +21,6 @@ struct Leaf {
     columns: Vec<usize>,
 }
 
-/// Two relations of a group that can be joined.
-struct Pair {
-    cost: f64,
-    one: usize,
-    two: usize,
-    keys: Vec<(usize, usize)>,
-    estimate: Estimate,
-}
-
 /// Inner joins with their conditions over the row of the group.
 #[derive(Default)]
 struct Group {
@@ -42,8 +33,8 @@ struct Group {
 impl Group {
     /// Adds a relation and the joins below it. Returns the position of each of its columns.
     fn add(&mut self, relation: Relation) -> Vec<usize> {
-        match relation.step {
-            Step::Join(join) if join.kind == JoinKind::Inner && !join.keys.is_empty() => {
+        match relation.node {
+            PlanNode::Join(join) if join.kind == JoinKind::Inner && !join.keys.is_empty() => {
                 let Join {
                     left,
                     right,
@@ -59,12 +50,12 @@ impl Group {
                 self.add_condition(condition, &columns);
                 columns
             }
-            Step::Filter { input, condition } if has_join(&input) => {
+            PlanNode::Filter { input, condition } if has_join(&input) => {
                 let columns = self.add(*input);
                 self.add_condition(Some(condition), &columns);
                 columns
             }
-            Step::Project { input, expressions }
+            PlanNode::Project { input, expressions }
                 if has_join(&input)
                     && expressions
                         .iter()
@@ -78,14 +69,14 @@ impl Group {
                 });
                 columns.collect()
             }
-            step => {
+            node => {
                 let start = self.width;
                 self.width += relation.columns.len();
                 let columns: Vec<_> = (start..self.width).collect();
                 self.leaves.push(Leaf {
                     relation: Relation {
                         columns: relation.columns,
-                        step,
+                        node,
                     },
                     columns: columns.clone(),
                 });
@@ -104,9 +95,9 @@ impl Group {
 
 /// Reports whether the relation is an inner join, perhaps with conditions.
 fn has_join(relation: &Relation) -> bool {
-    match &relation.step {
-        Step::Join(join) => join.kind == JoinKind::Inner && !join.keys.is_empty(),
-        Step::Filter { input, .. } | Step::Project { input, .. } => has_join(input),
+    match &relation.node {
+        PlanNode::Join(join) => join.kind == JoinKind::Inner && !join.keys.is_empty(),
+        PlanNode::Filter { input, .. } | PlanNode::Project { input, .. } => has_join(input),
         _ => false,
     }
 }
@@ -116,52 +107,52 @@ pub(crate) fn order_joins(
     relation: Relation,
     estimator: &mut Estimator<'_>,
 ) -> Result<Relation, Failure> {
-    if matches!(relation.step, Step::Join(_)) && has_join(&relation) {
+    if matches!(relation.node, PlanNode::Join(_)) && has_join(&relation) {
         let mut group = Group::default();
         let columns = group.add(relation);
         return join_group(group, &columns, estimator);
     }
     let mut order = |input: Box<Relation>| order_joins(*input, estimator).map(Box::new);
-    let Relation { columns, step } = relation;
-    let step = match step {
-        Step::Scan(_) => step,
-        Step::Filter { input, condition } => Step::Filter {
+    let Relation { columns, node } = relation;
+    let node = match node {
+        PlanNode::Scan(_) => node,
+        PlanNode::Filter { input, condition } => PlanNode::Filter {
             input: order(input)?,
             condition,
         },
-        Step::Project { input, expressions } => Step::Project {
+        PlanNode::Project { input, expressions } => PlanNode::Project {
             input: order(input)?,
             expressions,
         },
-        Step::Aggregate {
+        PlanNode::Aggregate {
             input,
             keys,
             functions,
-        } => Step::Aggregate {
+        } => PlanNode::Aggregate {
             input: order(input)?,
             keys,
             functions,
         },
-        Step::Sort { input, keys, fetch } => Step::Sort {
+        PlanNode::Sort { input, keys, fetch } => PlanNode::Sort {
             input: order(input)?,
             keys,
             fetch,
         },
-        Step::Limit {
+        PlanNode::Limit {
             input,
             offset,
             fetch,
-        } => Step::Limit {
+        } => PlanNode::Limit {
             input: order(input)?,
             offset,
             fetch,
         },
-        Step::Union(inputs) => {
+        PlanNode::Union(inputs) => {
             let inputs = inputs.into_iter();
             let inputs = inputs.map(|input| order_joins(input, estimator));
-            Step::Union(inputs.collect::<Result<_, _>>()?)
+            PlanNode::Union(inputs.collect::<Result<_, _>>()?)
         }
-        Step::Join(join) => {
+        PlanNode::Join(join) => {
             let Join {
                 kind,
                 left,
@@ -169,7 +160,7 @@ pub(crate) fn order_joins(
                 keys,
                 condition,
             } = *join;
-            Step::Join(Box::new(Join {
+            PlanNode::Join(Box::new(Join {
                 kind,
                 left: order_joins(left, estimator)?,
                 right: order_joins(right, estimator)?,
@@ -178,41 +169,7 @@ pub(crate) fn order_joins(
             }))
         }
     };
-    Ok(Relation { columns, step })
-}
-
-/// Returns the pair of relations whose join is estimated to cost least.
-fn cheapest_pair(
-    keys_of_group: &[(usize, usize)],
-    leaves: &[Leaf],
-    estimates: &[Estimate],
-) -> Option<Pair> {
-    let mut best: Option<Pair> = None;
-    for one in 0..leaves.len() {
-        for two in one + 1..leaves.len() {
-            let keys = keys_between(keys_of_group, &leaves[one], &leaves[two]);
-            if keys.is_empty() {
-                continue;
-            }
-            let (left, right) = keys.iter().copied().unzip();
-            let estimate = joined(
-                (&leaves[one].relation, estimates[one], left),
-                (&leaves[two].relation, estimates[two], right),
-            );
-            // The smaller side is kept in memory.
-            let cost = estimate.rows + estimates[one].rows.min(estimates[two].rows);
-            if best.as_ref().is_none_or(|best| cost < best.cost) {
-                best = Some(Pair {
-                    cost,
-                    one,
-                    two,
-                    keys,
-                    estimate,
-                });
-            }
-        }
-    }
-    best
+    Ok(Relation { columns, node })
 }
 
 /// Joins the relations of a group, and returns the wanted columns.
@@ -241,21 +198,26 @@ fn join_group(
             relation.filter(condition);
         }
     }
-    let mut estimates = Vec::new();
+    let mut inputs = Vec::new();
     for leaf in &leaves {
-        estimates.push(estimator.estimate(&leaf.relation)?);
+        inputs.push(JoinInput {
+            estimate: estimator.estimate(&leaf.relation)?,
+            width: leaf.columns.len(),
+        });
     }
-    while leaves.len() > 1 {
-        let Pair {
-            one,
-            two,
-            keys,
-            estimate,
-            ..
-        } = cheapest_pair(&group.keys, &leaves, &estimates).ok_or(Failure::Unsupported)?;
-        let (right, left) = (leaves.remove(two), leaves.remove(one));
-        estimates.remove(two);
-        estimates.remove(one);
+    let equalities: Vec<_> = group
+        .keys
+        .iter()
+        .map(|&(one, two)| vec![one, two])
+        .collect();
+    let mut leaves: Vec<_> = leaves.into_iter().map(Some).collect();
+    for pair in join_order(inputs, &equalities) {
+        let [left, right] =
+            pair.map(|side| leaves[side].take().expect("a relation is joined once"));
+        let keys = keys_between(&group.keys, &left, &right);
+        if keys.is_empty() {
+            return Err(Failure::Unsupported);
+        }
         let columns = [left.columns, right.columns].concat();
         let kinds = [&*left.relation.columns, &*right.relation.columns].concat();
         let join = Join {
@@ -267,7 +229,7 @@ fn join_group(
         };
         let mut relation = Relation {
             columns: kinds,
-            step: Step::Join(Box::new(join)),
+            node: PlanNode::Join(Box::new(join)),
         };
         let conditions = std::mem::take(&mut group.conditions);
         for mut condition in conditions {
@@ -282,18 +244,11 @@ fn join_group(
             for_each_column(&mut condition, &mut |column| {
                 *column = position(&columns, *column);
             });
-            relation = Relation {
-                columns: relation.columns.clone(),
-                step: Step::Filter {
-                    input: Box::new(relation),
-                    condition,
-                },
-            };
+            relation.filter(condition);
         }
-        leaves.push(Leaf { relation, columns });
-        estimates.push(estimate);
+        leaves.push(Some(Leaf { relation, columns }));
     }
-    let joined = leaves.pop().ok_or(Failure::Unsupported)?;
+    let joined = leaves.pop().flatten().ok_or(Failure::Unsupported)?;
     let expressions = wanted.iter().map(|column| {
         let column = position(&joined.columns, *column);
         Scalar {
@@ -303,11 +258,11 @@ fn join_group(
     });
     let expressions: Vec<_> = expressions.collect();
     let columns = expressions.iter().map(|own| own.kind.clone()).collect();
-    let step = Step::Project {
+    let node = PlanNode::Project {
         input: Box::new(joined.relation),
         expressions,
     };
-    Ok(Relation { columns, step })
+    Ok(Relation { columns, node })
 }
 
 fn position(columns: &[usize], column: usize) -> usize {
@@ -326,21 +281,21 @@ fn keys_between(keys: &[(usize, usize)], one: &Leaf, two: &Leaf) -> Vec<(usize, 
 }
 
 /// Removes the columns that are not needed. Returns the new position of each column.
-#[expect(clippy::too_many_lines, reason = "one arm for each kind of step")]
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of plan node")]
 pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Option<usize>>) {
-    let Relation { columns, step } = relation;
-    // Most steps have the columns of their input.
-    let finish = |input: &Relation, step: Step, places: Vec<Option<usize>>| {
+    let Relation { columns, node } = relation;
+    // Most plan nodes have the columns of their input.
+    let finish = |input: &Relation, node: PlanNode, places: Vec<Option<usize>>| {
         let columns = input.columns.clone();
-        (Relation { columns, step }, places)
+        (Relation { columns, node }, places)
     };
     let move_columns = |scalar: &mut Scalar, places: &[Option<usize>]| {
         for_each_column(scalar, &mut |column| {
             *column = places[*column].expect("it was marked");
         });
     };
-    match step {
-        Step::Scan(mut scan) => {
+    match node {
+        PlanNode::Scan(mut scan) => {
             let mut places = vec![None; columns.len()];
             let (mut kept, mut kinds) = (Vec::new(), Vec::new());
             for (index, kind) in columns.into_iter().enumerate() {
@@ -353,11 +308,11 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             scan.columns = kept;
             let relation = Relation {
                 columns: kinds,
-                step: Step::Scan(scan),
+                node: PlanNode::Scan(scan),
             };
             (relation, places)
         }
-        Step::Filter {
+        PlanNode::Filter {
             input,
             mut condition,
         } => {
@@ -366,9 +321,13 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             let (input, places) = prune(*input, &below);
             move_columns(&mut condition, &places);
             let input = Box::new(input);
-            finish(&input.clone(), Step::Filter { input, condition }, places)
+            finish(
+                &input.clone(),
+                PlanNode::Filter { input, condition },
+                places,
+            )
         }
-        Step::Project { input, expressions } => {
+        PlanNode::Project { input, expressions } => {
             let mut below = vec![false; input.columns.len()];
             let mut places = vec![None; columns.len()];
             let mut kept = Vec::new();
@@ -384,14 +343,14 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
                 move_columns(expression, &moved);
             }
             let columns = kept.iter().map(|own| own.kind.clone()).collect();
-            let step = Step::Project {
+            let node = PlanNode::Project {
                 input: Box::new(input),
                 expressions: kept,
             };
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
-        Step::Join(join) => prune_join(*join, needed),
-        Step::Aggregate {
+        PlanNode::Join(join) => prune_join(*join, needed),
+        PlanNode::Aggregate {
             input,
             keys,
             functions,
@@ -405,15 +364,15 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
             let place = |column: usize| places[column].expect("it was marked");
             let functions = functions.into_iter();
             let functions = functions.map(|(own, argument)| (own, argument.map(place)));
-            let step = Step::Aggregate {
+            let node = PlanNode::Aggregate {
                 functions: functions.collect(),
                 keys: keys.into_iter().map(place).collect(),
                 input: Box::new(input),
             };
             let places = (0..columns.len()).map(Some).collect();
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
-        Step::Sort {
+        PlanNode::Sort {
             input,
             mut keys,
             fetch,
@@ -427,29 +386,33 @@ pub(crate) fn prune(relation: Relation, needed: &[bool]) -> (Relation, Vec<Optio
                 key.column = places[key.column].expect("it was marked");
             }
             let input = Box::new(input);
-            finish(&input.clone(), Step::Sort { input, keys, fetch }, places)
+            finish(
+                &input.clone(),
+                PlanNode::Sort { input, keys, fetch },
+                places,
+            )
         }
-        Step::Limit {
+        PlanNode::Limit {
             input,
             offset,
             fetch,
         } => {
             let (input, places) = prune(*input, needed);
             let input = Box::new(input);
-            let step = Step::Limit {
+            let node = PlanNode::Limit {
                 input: input.clone(),
                 offset,
                 fetch,
             };
-            finish(&input, step, places)
+            finish(&input, node, places)
         }
-        Step::Union(inputs) => {
+        PlanNode::Union(inputs) => {
             // All inputs must keep the same columns.
             let all = vec![true; columns.len()];
             let inputs = inputs.into_iter().map(|input| prune(input, &all).0);
-            let step = Step::Union(inputs.collect());
+            let node = PlanNode::Union(inputs.collect());
             let places = (0..columns.len()).map(Some).collect();
-            (Relation { columns, step }, places)
+            (Relation { columns, node }, places)
         }
     }
 }
@@ -499,12 +462,12 @@ fn prune_join(join: Join, needed: &[bool]) -> (Relation, Vec<Option<usize>>) {
     } else {
         [&*left.columns, &*right.columns].concat()
     };
-    let step = Step::Join(Box::new(Join {
+    let node = PlanNode::Join(Box::new(Join {
         kind,
         left,
         right,
         keys,
         condition,
     }));
-    (Relation { columns, step }, places)
+    (Relation { columns, node }, places)
 }

@@ -9,17 +9,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use pyralog_fixtures::postgres::Server;
+use pyralog_fixtures::query_database::QueryDatabase;
+use pyralog_fixtures::tpch::{folder, queries, read, tables};
 use pyralog_sql::catalog::{Name, ObjectId};
 use pyralog_types::Datum;
 use serde_json::{Value, json};
 
-use crate::database::Database;
 use crate::run::{Behavior, Engine, rows};
-use crate::server::Server;
-use crate::tpch_data::{folder, queries, read, tables};
 
-fn load() -> Database {
-    let mut database = Database::new();
+fn load() -> QueryDatabase {
+    let mut database = QueryDatabase::new();
     database.execute(&read("schema.sql"));
     for (name, lines) in tables() {
         let name = Name::new(name).unwrap();

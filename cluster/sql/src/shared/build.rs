@@ -4,7 +4,7 @@ use pyralog_primitives::{Address, LeafCount};
 use pyralog_records::{ColumnValues, push_value};
 use pyralog_types::{SqlError, SqlState};
 
-use super::command::{Command, Commit, Definition, Read, RowWrite, SchemaChanges, Step};
+use super::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
 use super::members::{OWNERS, members, read_key};
 use super::private::{EncryptedValue, ReaderKey};
 use super::schema::unsupported;
@@ -32,7 +32,7 @@ pub fn build_create(
     schema_changes: SchemaChanges,
     creator: Address,
     members: &[(String, Address)],
-) -> Command {
+) -> SharedCommand {
     let mut taken = vec![OWNERS, "public", "none", "postgres"];
     let mut statements = Vec::new();
     for (name, account) in members {
@@ -49,7 +49,7 @@ pub fn build_create(
         }
     }
     let definitions = statements.into_iter().map(Definition::new).collect();
-    Command::Create {
+    SharedCommand::Create {
         schema_changes,
         definitions,
     }
@@ -59,10 +59,11 @@ pub fn build_create(
 /// changes, and the rows without them; `reader` has the same rows.
 pub fn build_commit(
     writes: &WriteSet,
-    (catalog_version, reads): (LeafCount, Vec<Read>),
+    catalog_version: LeafCount,
+    reads: Vec<Read>,
     environment: &Environment<'_>,
     reader: &dyn DatabaseReader,
-) -> Result<Command, SqlError> {
+) -> Result<SharedCommand, SqlError> {
     let rows = writes.rows_since_definition();
     let last = Segment {
         rows: &rows,
@@ -99,7 +100,7 @@ pub fn build_commit(
         found.is_ok_and(|index| rows[index].expected == *version && rows[index].after.is_some())
     };
     let reads = reads.into_iter().filter(|read| !is_implied(read)).collect();
-    Ok(Command::Commit(Commit {
+    Ok(SharedCommand::Commit(Commit {
         catalog_version,
         reads,
         steps,
@@ -145,7 +146,7 @@ impl RowBuilder<'_> {
                 .find(|(position, _)| position.get() == column);
             push_value(cell.filter(|_| readers.is_none()), &mut public);
             if let Some((_, role)) = readers.filter(|_| row.was_deleted || cell != old_cell) {
-                let value = cell.map(|cell| self.encrypt((&row.key, column), cell, *role));
+                let value = cell.map(|cell| self.encrypt(&row.key, column, cell, *role));
                 write.private.push((column, value.transpose()?));
             }
         }
@@ -155,7 +156,8 @@ impl RowBuilder<'_> {
 
     fn encrypt(
         &self,
-        position: (&[u8], u16),
+        key: &[u8],
+        column: u16,
         cell: &[u8],
         role: ObjectId,
     ) -> Result<EncryptedValue, SqlError> {
@@ -164,7 +166,8 @@ impl RowBuilder<'_> {
             half.copy_from_slice(&self.environment.session.random_bytes()?);
         }
         Ok(EncryptedValue::new(
-            position,
+            key,
+            column,
             cell,
             &self.readers(role)?,
             &secret,

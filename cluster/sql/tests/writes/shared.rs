@@ -8,8 +8,9 @@ use pyralog_primitives::{
     TransactionId,
 };
 use pyralog_sql::shared::{
-    CatalogCache, Command, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome,
-    Read, ReaderSecret, RowState, RowWrite, SchemaChanges, Step, build_create, execute, table_of,
+    CatalogCache, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome, Read,
+    ReaderSecret, RowState, RowWrite, SchemaChanges, SharedCommand, Step, build_create, execute,
+    table_of,
 };
 use pyralog_types::{SqlError, SqlState};
 
@@ -75,12 +76,16 @@ fn freight(schema: &str) -> MemoryDatabase {
     database
 }
 
-fn send(database: &mut MemoryDatabase, member: u8, command: &Command) -> Result<Outcome, SqlError> {
-    let (_, effects) = database.apply((account(member), TIME), &command.encode(), COMPUTE_MAX);
+fn send(
+    database: &mut MemoryDatabase,
+    member: u8,
+    command: &SharedCommand,
+) -> Result<Outcome, SqlError> {
+    let (_, effects) = database.apply(account(member), TIME, &command.encode(), COMPUTE_MAX);
     effects.map(|effects| effects.outcome)
 }
 
-fn build(database: &MemoryDatabase, member: u8, text: &str) -> Command {
+fn build(database: &MemoryDatabase, member: u8, text: &str) -> SharedCommand {
     database.run(account(member), text).unwrap().0
 }
 
@@ -100,8 +105,8 @@ fn query(database: &MemoryDatabase, text: &str) -> String {
     rows.collect::<Vec<_>>().join(";")
 }
 
-fn rows(command: &Command) -> Vec<RowWrite> {
-    let Command::Commit(Commit { steps, .. }) = command else {
+fn rows(command: &SharedCommand) -> Vec<RowWrite> {
+    let SharedCommand::Commit(Commit { steps, .. }) = command else {
         panic!("not a commit")
     };
     let Some(Step::Rows(rows)) = steps.last() else {
@@ -110,9 +115,9 @@ fn rows(command: &Command) -> Vec<RowWrite> {
     rows.clone()
 }
 
-fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> Command {
+fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> SharedCommand {
     let catalog_version = Metadata::read(database).unwrap().unwrap().catalog_version;
-    Command::Commit(Commit {
+    SharedCommand::Commit(Commit {
         catalog_version,
         reads,
         steps,
@@ -120,7 +125,7 @@ fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> Comm
 }
 
 /// Returns the command of a liar who has changed the schema of its own copy first.
-fn forge(database: &MemoryDatabase, change: &str, text: &str) -> Command {
+fn forge(database: &MemoryDatabase, change: &str, text: &str) -> SharedCommand {
     let mut own = database.clone();
     run(&mut own, OWNER, change).unwrap();
     let mut rows = rows(&build(&own, OWNER, text));
@@ -132,7 +137,7 @@ fn forge(database: &MemoryDatabase, change: &str, text: &str) -> Command {
 }
 
 #[track_caller]
-fn assert_rejected(database: &mut MemoryDatabase, member: u8, command: &Command, code: &str) {
+fn assert_rejected(database: &mut MemoryDatabase, member: u8, command: &SharedCommand, code: &str) {
     let before = database.state().clone();
     let error = send(database, member, command).unwrap_err();
     assert_eq!(error.state().code(), code, "{error}");
@@ -170,7 +175,7 @@ fn writes_without_privilege_are_rejected() {
         let command = build(&database, OWNER, text);
         assert_rejected(&mut database, member, &command, "42501");
     }
-    let publish = Command::PublishKey(secret(STRANGER).public_key());
+    let publish = SharedCommand::PublishKey(secret(STRANGER).public_key());
     assert_rejected(&mut database, STRANGER, &publish, "42501");
     let again = build_create(SchemaChanges::ByOwner, account(WRITER), &[]);
     assert_rejected(&mut database, WRITER, &again, "42P04");
@@ -391,7 +396,7 @@ fn huge_commands_end_within_their_compute() {
             vec![Step::Definition(Definition::new(text.to_owned()))],
         );
         let (compute, effects) =
-            database.apply((account(OWNER), TIME), &command.encode(), COMPUTE_MAX);
+            database.apply(account(OWNER), TIME, &command.encode(), COMPUTE_MAX);
         assert!(effects.is_err() && compute <= COMPUTE_MAX, "{text}");
     }
 }
@@ -405,7 +410,7 @@ fn check_validation_compute_is_linear_in_row_count() {
         let insert = format!("insert into t select generate_series(1, {count})");
         run(&mut database, OWNER, &insert).unwrap();
         let command = build(&database, OWNER, "alter table t add check (id > 0)").encode();
-        let (compute, effects) = database.apply((account(OWNER), TIME), &command, COMPUTE_MAX);
+        let (compute, effects) = database.apply(account(OWNER), TIME, &command, COMPUTE_MAX);
         effects.unwrap();
         compute.get()
     });
@@ -424,7 +429,7 @@ fn command_fails_exactly_below_its_compute() {
         let apply = |limit| {
             database
                 .clone()
-                .apply((account(OWNER), TIME), &command, Compute::new(limit))
+                .apply(account(OWNER), TIME, &command, Compute::new(limit))
         };
         let needed = apply(COMPUTE_MAX.get()).0.get();
         assert!(apply(needed).1.is_ok());
@@ -470,7 +475,7 @@ fn damaged_commands_keep_all_constraints() {
         }
         let mut changed = database.clone();
         if changed
-            .apply((account(OWNER), TIME), &command, COMPUTE_MAX)
+            .apply(account(OWNER), TIME, &command, COMPUTE_MAX)
             .1
             .is_ok()
         {
@@ -574,7 +579,7 @@ fn private_value_is_readable_only_by_its_role() {
         send(
             &mut database,
             member,
-            &Command::PublishKey(secret(member).public_key()),
+            &SharedCommand::PublishKey(secret(member).public_key()),
         )
         .unwrap();
     }
@@ -590,12 +595,9 @@ fn private_value_is_readable_only_by_its_role() {
         .private
         .remove(0);
     assert!(has_value(
-        &secret(READER)
-            .open((&row.key, column), &value)
-            .unwrap()
-            .cell
+        &secret(READER).open(&row.key, column, &value).unwrap().cell
     ));
-    assert_eq!(secret(WRITER).open((&row.key, column), &value), None);
+    assert_eq!(secret(WRITER).open(&row.key, column, &value), None);
 
     let other = rows(&build(
         &database,
@@ -604,7 +606,7 @@ fn private_value_is_readable_only_by_its_role() {
     ))
     .remove(0);
     assert_eq!(
-        secret(READER).open((&other.key, column), &value),
+        secret(READER).open(&other.key, column, &value),
         None,
         "the value is bound to its row"
     );
@@ -683,7 +685,7 @@ fn regular_expression_in_a_check_is_affordable() {
         freight(r"create table t (code text primary key check (code ~ '^[A-Z]{4}\d{7}$'))");
     let command = build(&database, OWNER, "insert into t values ('MSKU1234567')").encode();
     database
-        .apply((account(OWNER), TIME), &command, Compute::new(200_000))
+        .apply(account(OWNER), TIME, &command, Compute::new(200_000))
         .1
         .unwrap();
 }

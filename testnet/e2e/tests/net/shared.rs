@@ -14,7 +14,7 @@ use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Amount, BasisPoints, Compute, Height, TimestampMs};
 use pyralog_sql::shared::{
-    Command, Commit, MemoryDatabase, Read as Condition, SchemaChanges, Step, build_create,
+    Commit, MemoryDatabase, Read as Condition, SchemaChanges, SharedCommand, Step, build_create,
 };
 use pyralog_testnet::{Account, eventually, with_test_timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
@@ -144,7 +144,7 @@ async fn four_members_share_a_database() {
 
 /// Returns a copy of the database after [`SCHEMA`].
 fn copy(schema: &str) -> MemoryDatabase {
-    let owner = (account(0).address(), TimestampMs::new(0));
+    let (owner, time) = (account(0).address(), TimestampMs::new(0));
     let mut members: Vec<_> = (0..MEMBER_COUNT)
         .map(|member| (consensus_key(member).public_key().address(), member))
         .collect();
@@ -154,12 +154,12 @@ fn copy(schema: &str) -> MemoryDatabase {
         .map(|(address, member)| (format!("m{member}"), address))
         .collect();
     let mut copy = MemoryDatabase::new(DATABASE, [].into()).unwrap();
-    let create = build_create(SchemaChanges::ByVote, owner.0, &members);
-    copy.apply(owner, &create.encode(), Compute::new(u64::MAX))
+    let create = build_create(SchemaChanges::ByVote, owner, &members);
+    copy.apply(owner, time, &create.encode(), Compute::new(u64::MAX))
         .1
         .unwrap();
-    let (define, _) = copy.run(owner.0, schema).unwrap();
-    copy.apply(owner, &define.encode(), Compute::new(u64::MAX))
+    let (define, _) = copy.run(owner, schema).unwrap();
+    copy.apply(owner, time, &define.encode(), Compute::new(u64::MAX))
         .1
         .unwrap();
     copy
@@ -177,28 +177,29 @@ async fn liar_is_refused(node: &Node) {
     let mut lax = copy(SCHEMA);
     let owner = account(0).address();
     let honest = |sql: &str| copy(SCHEMA).run(owner, sql).unwrap().0;
-    let Command::Commit(valid) = honest("INSERT INTO boxes VALUES (1, NULL, 1)") else {
+    let SharedCommand::Commit(valid) = honest("INSERT INTO boxes VALUES (1, NULL, 1)") else {
         unreachable!()
     };
     let change = "ALTER TABLE boxes ALTER weight DROP NOT NULL, DROP CONSTRAINT boxes_weight_check,
                   DROP CONSTRAINT boxes_tag_key, DROP CONSTRAINT boxes_port_fkey";
     let (change, _) = lax.run(owner, change).unwrap();
     lax.apply(
-        (owner, TimestampMs::new(0)),
+        owner,
+        TimestampMs::new(0),
         &change.encode(),
         Compute::new(u64::MAX),
     )
     .1
     .unwrap();
     let forged = |rows: &str| {
-        let Command::Commit(commit) = lax
+        let SharedCommand::Commit(commit) = lax
             .run(owner, &format!("INSERT INTO boxes VALUES {rows}"))
             .unwrap()
             .0
         else {
             unreachable!()
         };
-        Command::Commit(Commit {
+        SharedCommand::Commit(Commit {
             catalog_version: valid.catalog_version,
             ..commit
         })
@@ -238,7 +239,7 @@ async fn liar_is_refused(node: &Node) {
         ),
         (forged("(1, 'rot', 1)"), "foreign_key_violation"),
         (
-            Command::Commit(Commit {
+            SharedCommand::Commit(Commit {
                 reads: vec![wrong_read],
                 ..valid.clone()
             })

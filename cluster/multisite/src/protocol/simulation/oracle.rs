@@ -159,7 +159,7 @@ impl Oracle {
                 .map(|it| count(it.after.as_ref()) - count(it.before.as_ref()));
             assert_eq!(
                 count(row),
-                increments.sum(),
+                increments.sum::<i64>(),
                 "the counter of {key:?} is wrong"
             );
             for name in REGISTERS {

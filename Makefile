@@ -23,11 +23,9 @@ FLAGS ?=
 # Time for each decoder in `make fuzz`, in seconds.
 FUZZ_SECONDS ?= 60
 
-# Number of one-minute runs of `make cluster`.
-CLUSTER_RUNS ?= 20
-
-# Number of two-minute runs of `make chaos` for each engine.
+# Number of two-minute runs of `make chaos` for each system, and the systems: engines, cluster or multisite.
 CHAOS_SEEDS ?= 10
+SYSTEMS ?=
 
 # Scale factor of `make tpch`: 1 is about 1 GB.
 TPCH_SCALE ?= 1
@@ -112,27 +110,23 @@ sim: ## simulate SIM_SEEDS networks with faults (20000), and the time to finalit
 
 .PHONY: clients
 clients: ## run PostgreSQL clients against the database (needs Node.js, Java, Maven, Go)
-	scripts/programs.sh pyralog
-	scripts/clients.sh "$$PYRALOG_TARGET/debug/pyralog"
+	scripts/programs.sh pyralog-node
+	scripts/clients.sh "$$PYRALOG_TARGET/debug/pyralog-node"
 
 .PHONY: mirror
 mirror: ## test copies of PostgreSQL tables, with crashes (needs PostgreSQL 15)
 	scripts/crate.sh test mirror mirror --run-ignored only
 
-.PHONY: cluster
-cluster: ## check CLUSTER_RUNS histories (20) of a cluster under faults (needs pgbench)
-	PYRALOG_TEST_SCALE=2 scripts/crate.sh test e2e cli --fail-fast --stress-count $(CLUSTER_RUNS) --no-capture under_faults
-
 .PHONY: chaos
-chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, and of a cluster (needs pgbench; four hours)
+chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, a cluster and three sites, or of SYSTEMS (needs pgbench; four hours)
 	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
-	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS)
+	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS) $(SYSTEMS)
 
-.PHONY: gossip
-gossip: ## simulate gossip replication, then write to three sites under faults for an hour
-	export PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120}
-	scripts/crate.sh test multisite lib --no-capture
-	scripts/crate.sh test e2e cli --no-capture gossip_faults
+.PHONY: multisite
+multisite: ## simulate multi-site replication, then write to three sites under faults for an hour
+	PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120} scripts/crate.sh test multisite lib --no-capture
+	scripts/programs.sh pyralog-node pyralog pyralog-testnet
+	target/bin/pyralog-testnet chaos --multisite --seconds 3600 --report target/chaos-multisite.html
 
 .PHONY: abci
 abci: ## run the ledger under CometBFT, and its kvstore and a Cosmos SDK application under our engines (needs Go)

@@ -91,10 +91,10 @@ start_sql() {
   for n in $(seq "$1"); do members+=(--member "$host:710$n,$host:700$n"); done
   protocol=sql leader=$host:7101
   if [ "$1" = 0 ]; then
-    start "$pyralog" db serve "$home/single" --listen "$leader"
+    start "${pyralog}-node" --role pyramid --home "$home/single" --with-unused-ports --set "database.listen=$leader"
   else
     "$pyralog" cluster create "$home/all" "${members[@]}" >/dev/null 2>&1
-    for dir in "$home"/all/*; do start "$pyralog" db serve "$dir"; done
+    for dir in "$home"/all/*; do start "${pyralog}-node" --role pyramid --home "$dir" --data-dir "$dir" --with-unused-ports; done
   fi
   retry "$pyralog" sql --url "postgresql://postgres@$leader/pyralog" \
     -c 'CREATE TABLE pairs (key bytea PRIMARY KEY, value bytea)' >/dev/null
@@ -114,7 +114,7 @@ measure() {
 }
 
 printf '\n== Building the servers (optimized: the first time takes half an hour) and etcd\n'
-scripts/cargo build --locked --release -p pyralog
+scripts/cargo build --locked --release -p pyralog -p pyralog-node
 pyralog=$target/release/pyralog
 key_value=$(scripts/cargo build --locked --release -p pyralog-raft --bench key_value --message-format json-render-diagnostics |
   sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')

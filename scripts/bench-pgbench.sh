@@ -10,11 +10,11 @@ set -euo pipefail
 seconds=${1:-10}
 rounds=5
 bin=${PYRALOG_BENCH_BIN:-${PYRALOG_TARGET:?set by with-build}/release}
-[[ -n ${PYRALOG_BENCH_BIN-} ]] || scripts/cargo build --locked --profile bench -p pyralog
+[[ -n ${PYRALOG_BENCH_BIN-} ]] || scripts/cargo build --locked --profile bench -p pyralog-node
 
 base=$(mktemp -d)
 ours=(-h 127.0.253.1 -p 25432 -U postgres pyralog)
-"$bin/pyralog" --home "$base" db serve "$base/data" --listen 127.0.253.1:25432 >"$base/log" 2>&1 &
+"$bin/pyralog-node" --role pyramid --home "$base" --with-unused-ports --set database.listen=127.0.253.1:25432 >"$base/log" 2>&1 &
 server=$!
 finish() {
   kill "$server" 2>/dev/null || true

@@ -25,7 +25,7 @@ export PGHOST=127.0.0.1 PGUSER=postgres PGDATABASE=pyralog PYTHONDONTWRITEBYTECO
 # serve NAME: starts a server with an empty database, and sets `port`.
 serve() {
     : >"$home/$1.log"
-    "$program" db serve "$home/$1" --listen 127.0.0.1:0 2>"$home/$1.log" &
+    "$program" --role pyramid --home "$home/$1" --with-unused-ports >"$home/$1.log" 2>&1 &
     servers+=($!)
     until port=$(sed -n 's/.* -p \([0-9]*\) .*/\1/p' "$home/$1.log") && [[ -n $port ]]; do
         kill -0 $! || { cat "$home/$1.log"; exit 1; }

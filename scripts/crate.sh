@@ -29,7 +29,7 @@ case $binary in
 esac
 # The integration tests of these crates start the programs of other crates, which cargo does not know.
 if [[ $package =~ ^pyralog-(e2e|mirror|testnet)$ && $binary != lib ]]; then
-  scripts/cargo build --locked --workspace --bins
+  scripts/cargo build --locked --workspace --bins --example verified_balance
 fi
 readonly no_tests_status=4
 status=0

@@ -18,7 +18,7 @@ export PYRALOG_HOME=$work/home PYTHONDONTWRITEBYTECODE=1 SCHEMATHESIS_HOOKS=$hoo
 "$programs/pyralog-node" --dev --with-unused-ports >node.log 2>&1 &
 node=$!
 trap 'kill "$node" 2>/dev/null || true; wait; rm -rf "$work"' EXIT
-url=$("$programs/pyralog" wait-api | awk '/^node / { print $2 }')
+url=$("$programs/pyralog" node wait | awk '/^node / { print $2 }')
 "$programs/pyralog" tx put a b c --from dev-0 --wait >/dev/null
 "$programs/pyralog" sql -c "CREATE TABLE a (a int PRIMARY KEY, b text)" -c "INSERT INTO a VALUES (1, 'b')" >/dev/null
 
@@ -38,5 +38,5 @@ fuzz "$url/openapi.json" --checks not_a_server_error,status_code_conformance,con
 echo '== GraphQL'
 fuzz "$url/graphql" --checks no_internal_error --header "Authorization: Bearer $(cat home/admin-token)"
 if grep -E 'panicked|ERROR' node.log; then exit 1; fi
-"$programs/pyralog" status >/dev/null
+"$programs/pyralog" node status >/dev/null
 echo 'no server error'

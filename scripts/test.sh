@@ -40,7 +40,7 @@ packages_with_doctests() {
 
 scripts/console-verifier.sh "$PYRALOG_CONSOLE_VERIFIER" --required
 rm -f target/nextest/*/junit.xml
-scripts/phase.sh "Compiling programs and tests" scripts/cargo build --locked --workspace --lib --bins --tests --keep-going
+scripts/phase.sh "Compiling programs and tests" scripts/cargo build --locked --workspace --lib --bins --example verified_balance --tests --keep-going
 
 if [[ $tier == short ]]; then
   phase "Checking that make run and make t compile nothing" bash -c check_build_is_shared

@@ -8,41 +8,14 @@ use std::fmt;
 use std::str::FromStr;
 
 use pyralog_genesis::ChainId;
-use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
-use pyralog_primitives::{Address, AddressError, SecretKey};
+use pyralog_primitives::{Address, AddressError};
 use pyralog_prover::notes::ShieldedAddress;
 
 use crate::error::CliError;
 use crate::key_name::{KeyName, KeyNameError};
 use crate::keyring::Keyring;
-use crate::sending::SendError;
-
-/// Public key pair of a development network.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DevelopmentKey(AccountIndex);
-
-impl DevelopmentKey {
-    /// Prefix of the names of these keys.
-    const PREFIX: &str = "dev-";
-
-    /// Returns the key with that name, or `None` if the text is no such name.
-    pub(crate) fn from_name(text: &str) -> Option<Self> {
-        let number: u32 = text.strip_prefix(Self::PREFIX)?.parse().ok()?;
-        let key = Self(AccountIndex::new(number).ok()?);
-        // Each key has one spelling: not dev-00 or dev-+1.
-        (number < DEVELOPMENT_ACCOUNT_COUNT && key.to_string() == text).then_some(key)
-    }
-
-    pub(crate) fn secret_key(self) -> SecretKey {
-        development_key(self.0)
-    }
-}
-
-impl fmt::Display for DevelopmentKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", Self::PREFIX, self.0.get())
-    }
-}
+use pyralog_sdk::DevelopmentKey;
+use pyralog_sdk::sending::SendError;
 
 /// Reference to an account, as typed by a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,7 +79,7 @@ pub(crate) enum AccountRefError {
     #[error(transparent)]
     Address(AddressError),
     #[error(
-        "this is a shielded address, where an account or a key is needed; `pyralog shielded shield` and `transfer` pay to it"
+        "this is a shielded address, where an account or a key is needed; `pyralog zk shielded shield` and `transfer` pay to it"
     )]
     Shielded,
     #[error("neither an address (pyr1…) nor the name of a key: {0}")]
@@ -141,6 +114,7 @@ impl FromStr for AccountRef {
 
 #[cfg(test)]
 mod tests {
+    use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
     use pyralog_primitives::PublicKey;
 
     use super::*;

@@ -4,25 +4,22 @@ mod auction;
 mod audit;
 mod changes;
 mod cluster;
-mod consensus;
 mod db;
 mod events;
 mod evidence;
 mod genesis;
-mod gossip;
 mod gov;
 mod keys;
-mod light;
 mod mirror;
+mod multisite;
 mod network;
-mod operations;
+mod node;
 mod peers;
 mod proofs;
 mod queries;
 mod rollup;
 mod rows;
 mod shielded;
-mod snapshot;
 mod sql;
 mod stake;
 mod storage;
@@ -38,47 +35,40 @@ use clap_complete::Shell;
 use pyralog_primitives::Amount;
 
 pub(crate) use auction::{AuctionCommand, BidArgs};
-pub(crate) use audit::{AuditDatabase, DemoCommand, MonitorDatabase, TamperRow};
+pub(crate) use audit::AuditDatabase;
 pub(crate) use changes::FollowChanges;
 pub(crate) use cluster::{
     AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
     RemoveMember, Role,
 };
-pub(crate) use consensus::ConsensusCommand;
-pub(crate) use db::{AuthMethod, CopyDatabase, DatabaseDir, DbCommand, ServeDatabase};
-pub(crate) use events::{FollowEvents, WaitApi};
+pub(crate) use db::DbCommand;
+pub(crate) use events::FollowEvents;
 pub(crate) use evidence::EvidenceCommand;
 pub(crate) use genesis::{
     AddAccount, AddBootstrapPeer, AddValidator, FetchGenesis, GenesisCommand, NewGenesis,
     WriteGentx,
-};
-pub(crate) use gossip::{
-    GossipCommand, GossipStatusOptions, InitGossip, LocalSite, PeerSites, RunGossip,
 };
 pub(crate) use gov::{GovCommand, ProposeCommand, RelationKind};
 pub(crate) use keys::{
     DerivationOptions, ExportKey, ImportKey, KeysCommand, MnemonicLength, NewKey, Payload,
     ProvePossession, ShowKey, SignText, VerifyText,
 };
-pub(crate) use light::{ServeLight, SyncOptions, TrustLevel, TrustOptions};
-pub(crate) use mirror::MirrorTables;
+pub(crate) use mirror::{MirrorCommand, RemoveMirror};
+pub(crate) use multisite::{InitSite, MultisiteCommand, SiteStatus};
 pub(crate) use network::{JoinNetwork, NetworkCommand, NewNetwork};
-pub(crate) use operations::{RunDoctor, ShowTop};
+pub(crate) use node::{NodeCommand, RunDoctor, ShowTop, WaitForNode};
 pub(crate) use peers::{AddPeer, AdminTokenSource, BanPeer, PeersCommand, UnbanPeer};
 pub(crate) use proofs::{
-    CompareTreeHeads, LightCommand, ProofCommand, ProofSubject, ProofTarget, ProveRange,
+    CompareTreeHeads, LightArgs, LightCommand, ProofSubject, ProofTarget, ProveCommand, ProveRange,
     TimestampProof, VerifyProof, WitnessProof,
 };
 pub(crate) use queries::{
     AtHeight, QueryAccount, QueryBlock, QueryCommand, QueryEntries, QueryEntry, QueryJournal,
     QueryJournalEntry, QueryMissedBlocks, QueryNotarization, QueryReceipt,
 };
-pub(crate) use rollup::{
-    RequestOptions, RollupCommand, RollupKind, RollupPayment, RunSequencer, SubmitBatches,
-};
+pub(crate) use rollup::{RequestOptions, RollupCommand, RollupPayment, SubmitBatches};
 pub(crate) use rows::{ProveRow, SqlServer};
 pub(crate) use shielded::{ScanTrust, ShieldedCommand, ShieldedRecipient, SpendOptions, WalletKey};
-pub(crate) use snapshot::{RestoreSnapshot, SnapshotCommand};
 pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
 pub(crate) use storage::StorageCommand;
@@ -86,9 +76,34 @@ pub(crate) use timelock::TimelockCommand;
 pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction};
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
 
-use crate::endpoint::NodeUrl;
 use crate::zk::ZkCommand;
+use pyralog_sdk::NodeUrl;
 use pyralog_terminal::Format;
+
+/// Headings of the help, each with its first command.
+const GROUPS: [(&str, &str); 5] = [
+    ("Data and proofs", "sql"),
+    ("Databases", "db"),
+    ("Nodes and networks", "node"),
+    ("Accounts and the chain", "keys"),
+    ("Other", "completions"),
+];
+
+/// Returns the layout of the help, with the commands in groups.
+fn help_template() -> String {
+    let mut text = String::from("{about}\n\n{usage-heading} {usage}\n");
+    for command in Command::augment_subcommands(clap::Command::new("")).get_subcommands() {
+        let (name, about) = (
+            command.get_name(),
+            command.get_about().cloned().unwrap_or_default(),
+        );
+        if let Some((heading, _)) = GROUPS.iter().find(|(_, first)| *first == name) {
+            text.extend(["\n", heading, ":\n"]);
+        }
+        text.extend([format!("  {name:12} {about}\n")]);
+    }
+    text + "\nOptions:\n{options}{after-help}"
+}
 
 /// Use Pyralog databases and networks.
 #[derive(Debug, Parser)]
@@ -96,19 +111,18 @@ use pyralog_terminal::Format;
     name = "pyralog",
     version,
     arg_required_else_help = true,
+    disable_help_subcommand = true,
+    help_template = help_template(),
     after_help = "\
 Examples:
   pyralog sql -c 'SELECT 1'                  query the database of the node
-  pyralog prove orders 1 -o order.proof      prove a row
-  pyralog status                             query the node on this machine
+  pyralog prove row orders 1 -o order.proof  prove a row
+  pyralog network genesis fetch net.toml
+  pyralog verify order.proof --genesis net.toml
+  pyralog node status                        query the node on this machine
   pyralog tx transfer dev-1 5 --from dev-0 --wait
-  pyralog query account dev-1
-  pyralog proof save account dev-1 dev-1.proof
-  pyralog genesis fetch net.toml
-  pyralog light verify dev-1.proof --genesis net.toml
-  pyralog events --name transfer
-  pyralog keys new alice                     create a key
-  pyralog genesis new --chain-id my-net net.toml
+
+Servers, and commands on their files, are in the program pyralog-node.
 
 Exit codes: 0 success, 1 failure, 2 invalid usage, 69 node unreachable, 73 file
 locked by another process, 74 I/O error or corrupt file, 78 invalid genesis
@@ -148,142 +162,6 @@ pub(crate) struct Global {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create, list and use keys
-    #[command(subcommand)]
-    Keys(KeysCommand),
-    /// Create and validate genesis documents
-    #[command(subcommand)]
-    Genesis(GenesisCommand),
-    /// Create a consortium network without fees, and check its health
-    #[command(subcommand)]
-    Network(NetworkCommand),
-    /// Explain the consensus of a network
-    #[command(subcommand)]
-    Consensus(ConsensusCommand),
-    /// Send transactions and show their status
-    #[command(subcommand)]
-    Tx(TxCommand),
-    /// Query the state, blocks and receipts of the chain
-    #[command(subcommand)]
-    Query(QueryCommand),
-    /// Subscribe to the events of the chain
-    #[command(after_help = "\
-Each line begins with a cursor, the position of the event. After a lost
-connection the command resumes after the last event. To resume later, pass the
-cursor with --after.
-
-Examples:
-  pyralog events
-  pyralog events --name transfer --address alice
-  pyralog events --after 7.0.2 --output json")]
-    Events(FollowEvents),
-    /// Save proofs of data on the chain (for rows of a database, use `prove`); timestamp or log them
-    #[command(subcommand)]
-    Proof(ProofCommand),
-    /// Prove a row of the SQL database
-    #[command(after_help = "\
-The file shows the row to anyone who has the genesis document of the network. If
-the chain has not committed to the row yet, the command waits for it.
-
-Examples:
-  pyralog prove accounts 1 -o ada.proof
-  pyralog prove accounts 1 -o ada.proof --columns id,balance
-  pyralog prove accounts 1 -o ada.proof --history
-  pyralog prove freight.handovers box-7 -o box-7.proof --disclose price
-  pyralog light verify ada.proof --genesis net.toml")]
-    Prove(ProveRow),
-    /// Stream the changes of a table, to standard output or a webhook
-    #[command(after_help = "\
-Prints one JSON object for each change. With --cursor-file, a later run resumes
-after the last delivered change; after a crash, it may deliver some again.
-
-Examples:
-  pyralog changes freight.handovers --where \"status = 'lost'\"
-  pyralog changes orders --cursor-file orders.cursor --webhook https://erp/hook")]
-    Changes(FollowChanges),
-    #[command(
-        about = "Follow tables of a PostgreSQL database, so that their rows can be proved",
-        after_help = "\
-Copies the tables, then applies each transaction of the source. PostgreSQL needs
-wal_level = logical, and the user REPLICATION. While the mirror is stopped,
-PostgreSQL keeps its log for it: end a mirror that you no longer need.
-
-Examples:
-  pyralog mirror postgresql://postgres@db/shop -t orders -t customers
-  pyralog mirror postgresql://postgres@db/shop --remove"
-    )]
-    Mirror(MirrorTables),
-    /// Replicate tables between independent databases that all accept writes
-    #[command(subcommand)]
-    Gossip(GossipCommand),
-    /// Verify a database against its record log and the chain
-    #[command(after_help = "\
-Reads all data of a database that no server has open. Recomputes the record of
-each row, and compares the records with those that the chain has committed to.
-Exits with 1 if anything differs.
-
-Examples:
-  pyralog audit ./data --genesis net.toml
-  pyralog sql -c \"SELECT backup('/srv/copy')\"    # while the server runs
-  pyralog audit /srv/copy --genesis net.toml --backup
-  pyralog audit ./data --genesis net.toml --offline")]
-    Audit(AuditDatabase),
-    /// Watch the record log of a running database
-    #[command(after_help = "\
-Checks every minute that the log is append-only, that it matches its anchors on
-the chain, and that new records are anchored in time. Runs on any machine that
-reaches the database and a node, and needs no privileges in the database.
-
-Exits with 1 if a check fails. While the database or the node is unreachable, it
-retries every minute, and exits with 69 after --anchor-delay-max.
-
-Examples:
-  pyralog monitor shop.state --genesis net.toml
-  pyralog monitor shop.state --genesis net.toml --once \
-    --url postgresql://auditor@db.example.org/pyralog")]
-    Monitor(MonitorDatabase),
-    /// Change a row on the disk, to try the audit
-    #[command(subcommand)]
-    Demo(DemoCommand),
-    /// Verify proofs offline, or run a light client
-    #[command(subcommand)]
-    Light(LightCommand),
-    /// Register and manage a validator
-    #[command(subcommand)]
-    Validator(ValidatorCommand),
-    /// Delegate tokens to validators
-    #[command(subcommand)]
-    Stake(StakeCommand),
-    /// Submit proposals and vote on them
-    #[command(subcommand)]
-    Gov(GovCommand),
-    /// Hold and transfer tokens privately
-    #[command(subcommand)]
-    Shielded(ShieldedCommand),
-    /// Create and use rollups
-    #[command(subcommand)]
-    Rollup(RollupCommand),
-    /// Hold sealed-bid auctions
-    #[command(subcommand)]
-    Auction(AuctionCommand),
-    /// Check that another party still stores a file
-    #[command(subcommand)]
-    Storage(StorageCommand),
-    /// Encrypt a file so that opening it takes time
-    #[command(subcommand)]
-    Timelock(TimelockCommand),
-    /// Create and verify zero-knowledge and STARK proofs, from and to files
-    #[command(subcommand)]
-    Zk(ZkCommand),
-    /// Save, verify and report evidence of double-signing
-    #[command(subcommand)]
-    Evidence(EvidenceCommand),
-    /// Serve, inspect, back up and restore databases
-    #[command(subcommand)]
-    Db(DbCommand),
-    /// Replicate a database on several machines
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
     /// Run SQL statements
     #[command(after_help = "\
 Without -c and -f, reads statements from the terminal, or from standard input.
@@ -291,43 +169,81 @@ Stops at the first error.
 
 Examples:
   pyralog sql                                connect to the node that started last
-  pyralog sql ./data -c 'SELECT * FROM accounts'
+  pyralog sql postgresql://db.example.org/pyralog -c 'SELECT * FROM accounts'
   pyralog sql -f schema.sql
   pyralog sql --csv -c 'SELECT * FROM accounts' > accounts.csv")]
     Sql(RunSql),
-    /// Manage the peers of a node
+    /// Prove a row of a database, or data on the chain
     #[command(subcommand)]
-    Peers(PeersCommand),
-    /// Start a new node from the state of another one (state sync)
-    #[command(subcommand)]
-    Snapshot(SnapshotCommand),
-    /// Show the status of a node
-    Status,
-    /// Watch a node live: health, blocks, validators and peers
+    Prove(ProveCommand),
+    /// Verify a proof file offline, and print what it proves
     #[command(after_help = "\
-Keys: 1 to 3 or Tab select a table, the arrows scroll it, q quits. If the output
-is not a terminal, prints one screen and exits.
+The command sends no requests to any node. Get the genesis document from a
+source that you trust, or compare its hash (`pyralog network genesis hash`) with one
+that you trust. The command trusts only the validators of the genesis document.
 
 Examples:
-  pyralog top
-  pyralog top --once --node http://10.0.0.2:26657")]
-    Top(ShowTop),
-    /// Diagnose the node on this machine, and suggest fixes
+  pyralog verify alice.proof --genesis net.toml
+  pyralog verify note.proof --genesis net.toml --document note.txt
+  pyralog verify ada.proof --genesis net.toml \\
+    --timestamp ada.proof.tsr --authority-certificate authority.pem
+  pyralog verify ada.proof --genesis net.toml \\
+    --tlog-proof ada.proof.tlog-proof --log-key VKEY --witness-key VKEY
+  pyralog verify - --genesis net.toml --output json < alice.proof")]
+    Verify(Box<VerifyProof>),
+    /// Check that a database matches what the chain has committed to
     #[command(after_help = "\
-Checks configuration, keys, disk, limits, ports, clock and peers, whether or not
-the node runs. Changes nothing. Run it as the user of the node, with its
-environment: it sees config.toml and PYRALOG_* variables, but not the node's
---set flags. Exits with 1 if a check fails; warnings do not count.
+With DIR, reads all data of a database that no server has open, recomputes the
+record of each row, and compares the records with the chain. This needs the
+program pyralog-node.
+
+With --state, checks a running database from any machine, without privileges:
+its log is append-only, matches its anchors, and is anchored in time. --follow
+repeats that every minute; if the database or the node is unreachable, it exits
+with 69 after --anchor-delay-max.
+
+Exits with 1 if anything differs.
 
 Examples:
-  pyralog doctor
-  sudo -u pyralog pyralog --home /var/lib/pyralog doctor")]
-    Doctor(RunDoctor),
-    /// Wait until the API of a node responds
-    #[command(after_help = "\
-Examples:
-  pyralog-node --dev & pyralog wait-api && pyralog status")]
-    WaitApi(WaitApi),
+  pyralog audit ./data --genesis net.toml
+  pyralog sql -c \"SELECT backup('/srv/copy')\"    # while the server runs
+  pyralog audit /srv/copy --genesis net.toml --backup
+  pyralog audit --state shop.state --genesis net.toml --follow \\
+    --url postgresql://auditor@db.example.org/pyralog")]
+    Audit(Box<AuditDatabase>),
+    /// Stream changes; manage mirrors and multi-site replication
+    #[command(subcommand)]
+    Db(DbCommand),
+    /// Replicate a database on several machines
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Watch, diagnose and administer a node
+    #[command(subcommand)]
+    Node(NodeCommand),
+    /// Create, explain and check networks and their genesis documents
+    #[command(subcommand)]
+    Network(NetworkCommand),
+    /// Follow the headers of a chain without trusting a node
+    #[command(subcommand)]
+    Light(LightCommand),
+    /// Create, list and use keys
+    #[command(subcommand)]
+    Keys(KeysCommand),
+    /// Send transactions and show their status
+    #[command(subcommand)]
+    Tx(TxCommand),
+    /// Query the state, blocks, receipts and events of the chain
+    #[command(subcommand)]
+    Query(QueryCommand),
+    /// Submit proposals and vote on them
+    #[command(subcommand)]
+    Gov(GovCommand),
+    /// Run a validator, stake tokens, report double-signing
+    #[command(subcommand)]
+    Validator(ValidatorCommand),
+    /// Private transfers, rollups, auctions and other zero-knowledge proofs
+    #[command(subcommand)]
+    Zk(ZkCommand),
     /// Print shell completions
     #[command(after_help = "\
 Examples:
@@ -384,5 +300,17 @@ mod tests {
     #[test]
     fn command_line_definition_is_consistent() {
         Args::command().debug_assert();
+    }
+
+    #[test]
+    fn top_level_has_few_commands_and_begins_with_the_central_ones() {
+        let command = Args::command();
+        let names: Vec<_> = command
+            .get_subcommands()
+            .map(clap::Command::get_name)
+            .collect();
+        assert!(names.len() <= 16, "{names:?}");
+        assert_eq!(names[..4], ["sql", "prove", "verify", "audit"]);
+        assert!(GROUPS.iter().all(|(_, first)| names.contains(first)));
     }
 }

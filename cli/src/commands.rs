@@ -6,7 +6,6 @@ mod changes;
 mod claim;
 mod cluster;
 mod consensus;
-mod db;
 mod doctor;
 mod document_digest;
 mod events;
@@ -14,17 +13,16 @@ pub(crate) mod evidence;
 mod fetch;
 mod genesis;
 mod genesis_add;
-mod gossip;
 mod gov;
 mod guard;
 mod json_file;
 mod key_view;
 mod keys;
 mod light;
-pub(crate) mod light_client;
 mod membership_state;
 mod mirror;
 pub(crate) mod monitor;
+mod multisite;
 mod network;
 mod node_report;
 mod peers;
@@ -34,10 +32,8 @@ pub(crate) mod range;
 pub(crate) mod rollup;
 mod rows;
 mod secrets;
-mod serve;
 mod shared;
 pub(crate) mod shielded;
-pub(crate) mod snapshot;
 mod sql;
 mod stake;
 mod status;
@@ -48,18 +44,20 @@ mod top;
 mod transactions;
 mod tree_heads;
 mod validator;
+mod verify;
 mod witnesses;
 
 use clap::CommandFactory;
 use clap_complete::Shell;
 
 use crate::args::{
-    Args, Command, ConsensusCommand, DemoCommand, GenesisCommand, KeysCommand, LightCommand,
-    ProofCommand,
+    Args, Command, DbCommand, GenesisCommand, KeysCommand, LightCommand, MirrorCommand,
+    NodeCommand, ProveCommand,
 };
 use crate::context::Context;
 use crate::error::CliError;
 use crate::keyring::Keyring;
+use crate::zk::ZkCommand;
 use pyralog_terminal::Console;
 use pyralog_terminal::Exit;
 
@@ -70,55 +68,46 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
         console,
     };
     match &args.command {
-        Command::Keys(verb) => return run_keys(verb, &context.keyring()?, console),
-        Command::Genesis(verb) => run_genesis(verb, context)?,
-        Command::Consensus(ConsensusCommand::Explain { genesis }) => {
-            consensus::explain(genesis, console)?;
-        }
-        Command::Tx(verb) => transactions::run(verb, context)?,
-        Command::Query(verb) => queries::run(verb, context)?,
-        Command::Events(args) => events::subscribe(args, context)?,
-        Command::Proof(ProofCommand::Save(subject)) => proofs::save(subject, context)?,
-        Command::Proof(ProofCommand::Range(args)) => range::prove(args, console)?,
-        Command::Proof(ProofCommand::Timestamp(args)) => timestamps::request(args, console)?,
-        Command::Proof(ProofCommand::Witness(args)) => witnesses::request(args, console)?,
+        Command::Sql(args) => return sql::run(args, context),
+        Command::Prove(ProveCommand::Row(args)) => rows::prove(args, context)?,
+        Command::Prove(ProveCommand::Chain(subject)) => proofs::save(subject, context)?,
+        Command::Prove(ProveCommand::Range(args)) => range::prove(args, console)?,
+        Command::Prove(ProveCommand::Timestamp(args)) => timestamps::request(args, console)?,
+        Command::Prove(ProveCommand::Witness(args)) => witnesses::request(args, console)?,
+        Command::Verify(args) => verify::verify(args, console)?,
         Command::Audit(args) => return audit::run(args, context),
-        Command::Monitor(args) => return monitor::run(args, context),
-        Command::Demo(DemoCommand::Tamper(args)) => audit::tamper(args, console)?,
-        Command::Prove(args) => rows::prove(args, context)?,
-        Command::Changes(args) => changes::follow(args, context)?,
+        Command::Db(DbCommand::Changes(args)) => changes::follow(args, context)?,
+        Command::Db(DbCommand::Mirror(MirrorCommand::Remove(args))) => {
+            mirror::remove(args, context)?;
+        }
+        Command::Db(DbCommand::Multisite(verb)) => multisite::run(verb, context)?,
+        Command::Cluster(verb) => return cluster::run(verb, console),
+        Command::Node(NodeCommand::Status) => status::show(context)?,
+        Command::Node(NodeCommand::Top(args)) => top::run(args, context)?,
+        Command::Node(NodeCommand::Doctor(args)) => return doctor::run(args, context),
+        Command::Node(NodeCommand::Peers(verb)) => peers::run(verb, context)?,
+        Command::Node(NodeCommand::Snapshots) => status::list_snapshots(context)?,
+        Command::Node(NodeCommand::Wait(args)) => status::wait(args, context)?,
         Command::Network(verb) => return network::run(verb, context),
-        Command::Gossip(verb) => gossip::run(verb, context)?,
-        Command::Mirror(args) => mirror::run(args, context)?,
-        Command::Light(LightCommand::Verify(args)) => light::verify(args, console)?,
-        Command::Light(LightCommand::Sync(args)) => light_client::sync(args, context)?,
-        Command::Light(LightCommand::Serve(args)) => light_client::serve(args, context)?,
+        Command::Light(LightCommand::Sync(args)) => light::sync(args, context)?,
         Command::Light(LightCommand::TrustAnchor(args)) => {
-            light_client::print_trust_anchor(args, context)?;
+            light::print_trust_anchor(args, context)?;
         }
         Command::Light(LightCommand::Report { file, sending }) => {
-            light_client::report(file, sending, context)?;
+            light::report(file, sending, context)?;
         }
         Command::Light(LightCommand::TreeHeads(args)) => return tree_heads::compare(args, console),
-        Command::Validator(verb) => validator::run(verb, context)?,
-        Command::Stake(verb) => stake::run(verb, context)?,
+        Command::Keys(verb) => return run_keys(verb, &context.keyring()?, console),
+        Command::Tx(verb) => transactions::run(verb, context)?,
+        Command::Query(verb) => queries::run(verb, context)?,
         Command::Gov(verb) => gov::run(verb, context)?,
-        Command::Shielded(verb) => shielded::run(verb, context)?,
-        Command::Rollup(verb) => rollup::run(verb, context)?,
-        Command::Auction(verb) => auction::run(verb, context)?,
-        Command::Storage(verb) => storage::run(verb, context)?,
-        Command::Timelock(verb) => timelock::run(verb, console)?,
-        Command::Zk(verb) => crate::zk::run(verb, console)?,
-        Command::Evidence(verb) => evidence::run(verb, context)?,
-        Command::Db(verb) => db::run(verb, context)?,
-        Command::Cluster(verb) => return cluster::run(verb, console),
-        Command::Sql(args) => return sql::run(args, context),
-        Command::Peers(verb) => peers::run(verb, context)?,
-        Command::Snapshot(verb) => snapshot::run(verb, context)?,
-        Command::Status => status::show(context)?,
-        Command::Top(args) => top::run(args, context)?,
-        Command::Doctor(args) => return doctor::run(args, context),
-        Command::WaitApi(args) => status::wait(args, context)?,
+        Command::Validator(verb) => validator::run(verb, context)?,
+        Command::Zk(ZkCommand::Shielded(verb)) => shielded::run(verb, context)?,
+        Command::Zk(ZkCommand::Rollup(verb)) => rollup::run(verb, context)?,
+        Command::Zk(ZkCommand::Auction(verb)) => auction::run(verb, context)?,
+        Command::Zk(ZkCommand::Storage(verb)) => storage::run(verb, context)?,
+        Command::Zk(ZkCommand::Timelock(verb)) => timelock::run(verb, console)?,
+        Command::Zk(ZkCommand::File(verb)) => crate::zk::run(verb, console)?,
         Command::Completions { shell } => print_completions(*shell, console)?,
     }
     Ok(Exit::Ok)

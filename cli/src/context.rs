@@ -4,15 +4,16 @@ use std::path::PathBuf;
 
 use jsonrpsee::http_client::HeaderValue;
 use pyralog_config::home_directory;
-use pyralog_primitives::GenesisHash;
 
 use crate::args::{AdminTokenSource, Global};
-use crate::endpoint::{self, Endpoint};
 use crate::error::CliError;
 use crate::guards::Guards;
 use crate::keyring::Keyring;
-use crate::node::NodeClient;
-use crate::sql::ServerUrl;
+use crate::password;
+use pyralog_client::Client;
+use pyralog_client::ServerUrl;
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::{ENDPOINT_FILE, NODE_VARIABLE, NodeEndpoint};
 use pyralog_terminal::Console;
 use pyralog_terminal::ConsoleError;
 use pyralog_terminal::files;
@@ -44,11 +45,6 @@ impl Context<'_> {
         Ok(Keyring::new(&self.home()?))
     }
 
-    /// Returns the directory of the light client of a network.
-    pub(crate) fn light_dir(&self, genesis: GenesisHash) -> Result<PathBuf, CliError> {
-        Ok(self.home()?.join("light").join(genesis.to_string()))
-    }
-
     pub(crate) fn guards(&self) -> Result<Guards, CliError> {
         Ok(Guards::new(self.home()?))
     }
@@ -65,24 +61,32 @@ impl Context<'_> {
         let mut header = HeaderValue::from_bytes(&header)
             .map_err(|_| CliError::NoAdminToken(Box::new(ConsoleError::NotText { path }.into())))?;
         header.set_sensitive(true);
-        NodeClient::new(self.endpoint()?, Some(header))
+        Ok(NodeClient::new(self.endpoint()?, Some(header))?)
     }
 
     /// Returns a client for the selected node. Sends no request yet.
     pub(crate) fn node(&self) -> Result<NodeClient, CliError> {
-        NodeClient::new(self.endpoint()?, None)
+        Ok(NodeClient::new(self.endpoint()?, None)?)
     }
 
     /// Returns the endpoint file that a starting node has still to write. `None` if the file
     /// exists, if the user selected a node, or if its home directory may be another one.
     pub(crate) fn missing_endpoint_file(&self) -> Option<PathBuf> {
-        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-        let has_home = self.global.home.is_some() || is_set("PYRALOG_HOME");
-        if !has_home || self.global.node.is_some() || is_set(endpoint::NODE_VARIABLE) {
-            return None;
-        }
-        let file = self.home().ok()?.join(endpoint::ENDPOINT_FILE);
-        (!file.exists()).then_some(file)
+        self.missing_file(ENDPOINT_FILE, &[NODE_VARIABLE])
+            .filter(|_| self.global.node.is_none())
+    }
+
+    /// Like [`Self::missing_endpoint_file`], for the SQL database.
+    pub(crate) fn missing_sql_endpoint_file(&self) -> Option<PathBuf> {
+        self.missing_file(SQL_ENDPOINT_FILE, &["PGHOST", "PGPORT"])
+    }
+
+    /// Returns a file of the home directory if it is missing, and none of the variables replaces it.
+    fn missing_file(&self, name: &str, variables: &[&str]) -> Option<PathBuf> {
+        let is_set = |name: &&str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        let has_home = self.global.home.is_some() || is_set(&"PYRALOG_HOME");
+        let file = self.home().ok()?.join(name);
+        (has_home && !variables.iter().any(is_set) && !file.exists()).then_some(file)
     }
 
     /// Returns the SQL server that the variables of `psql` select, or that of the node that
@@ -109,15 +113,43 @@ impl Context<'_> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         Ok(ServerUrl {
             user: variable("PGUSER").unwrap_or_else(|| SUPERUSER.to_owned()),
+            password: variable("PGPASSWORD")
+                .map(|password| zeroize::Zeroizing::new(password).into()),
             database: variable("PGDATABASE").unwrap_or_else(|| url.database.clone()),
             ..url
         })
     }
 
+    /// Logs in to an SQL server. Prompts for the password if the server needs one, and there is no file.
+    pub(crate) async fn connect_sql(
+        &self,
+        url: &ServerUrl,
+        password_file: Option<&PathBuf>,
+        settings: &[(&str, &str)],
+    ) -> Result<Client, CliError> {
+        let password = || password::get_for_server(self.console, password_file, &url.user);
+        Client::connect_with(&url.clone().into(), &password, settings).await
+    }
+
+    /// Returns an SQL server with its password, for work that connects several times.
+    pub(crate) fn endpoint_with_password(
+        &self,
+        mut url: ServerUrl,
+        password_file: Option<&PathBuf>,
+    ) -> Result<pyralog_client::Endpoint, CliError> {
+        if let Some(path) = password_file {
+            url.password = Some(password::read_first_line(self.console, path)?.into());
+        }
+        Ok(url.into())
+    }
+
     /// Returns the endpoint of the selected node.
-    pub(crate) fn endpoint(&self) -> Result<Endpoint, CliError> {
+    pub(crate) fn endpoint(&self) -> Result<NodeEndpoint, CliError> {
         // Without a home directory there is no endpoint file either.
         let home = self.home().ok();
-        Endpoint::select(self.global.node.as_ref(), home.as_deref())
+        Ok(NodeEndpoint::select(
+            self.global.node.as_ref(),
+            home.as_deref(),
+        )?)
     }
 }

@@ -5,11 +5,10 @@
 
 mod bytes;
 mod event;
-mod reason;
 mod status;
 
-pub(crate) use bytes::{EntryKey, sanitize, value_preview, value_text};
+pub(crate) use bytes::{EntryKey, value_preview, value_text};
 pub(crate) use event::EventText;
-pub(crate) use pyralog_api::{HEX_PREFIX, attributes_json, is_hidden, key_text};
-pub(crate) use reason::{failure_sentence, hint};
-pub(crate) use status::{pending_reason, receipt_rows, status_rows, unknown_reason};
+pub(crate) use pyralog_api::{HEX_PREFIX, attributes_json, key_text};
+pub(crate) use pyralog_io::text::{is_hidden, sanitize};
+pub(crate) use status::{receipt_rows, status_rows};

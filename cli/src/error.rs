@@ -1,7 +1,6 @@
 //! Errors of all commands, each with a remedy.
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use hyper::Uri;
@@ -11,30 +10,25 @@ use pyralog_keys::{KeystoreError, MnemonicError, OutOfMemory, PasswordError, Unl
 use pyralog_light::timestamp::CertificateFileError;
 use pyralog_light::witness::{LogFull, Malformed, SubmissionError};
 use pyralog_primitives::action::Name;
-use pyralog_primitives::codec::DecodeError;
 use pyralog_primitives::governance::Release;
-use pyralog_primitives::{
-    Address, Amount, BadSignature, GenesisHash, Hash, Height, RulesVersion, WeakKey,
-};
+use pyralog_primitives::{Address, Amount, BadSignature, GenesisHash, Hash, RulesVersion, WeakKey};
 use pyralog_safety::guard::{ImportError, InterchangeError};
 use pyralog_terminal::ConsoleError;
 
 use crate::commands::auction::AuctionError;
 use crate::commands::evidence::EvidenceFileError;
-use crate::commands::light_client::LightClientError;
 use crate::commands::monitor::MonitorError;
 use crate::commands::range::RangeError;
 use crate::commands::rollup::RollupError;
 use crate::commands::shielded::ShieldedError;
-use crate::commands::snapshot::SnapshotError;
 use crate::commands::storage::StorageError;
 use crate::commands::timelock::TimelockError;
-use crate::endpoint::{NodeUrlError, UrlSource};
-use crate::node::NodeError;
 use crate::proof_file_error::ProofFileError;
-use crate::proving_key::ProvingError;
-use crate::sending::SendError;
-use crate::sql::{ServerUrl, ServerUrlError};
+use pyralog_client::ServerUrlError;
+use pyralog_sdk::RequestError;
+use pyralog_sdk::proving_key::ProvingError;
+use pyralog_sdk::sending::SendError;
+use pyralog_sdk::verifying::LightClientError;
 
 /// Error of a command. [`crate::exit`] maps each to an exit code.
 #[derive(Debug, thiserror::Error)]
@@ -114,62 +108,31 @@ pub(crate) enum CliError {
     InvalidSignature(BadSignature),
 
     // Databases.
+    #[error(
+        "cannot run pyralog-node, which reads the directory: {0}; install it beside this program, or on the PATH"
+    )]
+    NoNodeProgram(#[source] io::Error),
     #[error(transparent)]
     Mirror(#[from] pyralog_mirror::MirrorError),
     #[error(transparent)]
-    Gossip(#[from] pyralog_multisite::GossipError),
+    Multisite(#[from] pyralog_multisite::MultisiteError),
     #[error("{site}: {problem}")]
-    GossipSite {
+    MultisiteSite {
         site: String,
-        problem: pyralog_multisite::GossipError,
+        problem: pyralog_multisite::MultisiteError,
     },
     #[error(
-        "the sites have not converged; if this persists, check the log of `pyralog gossip run` at each site"
+        "the sites have not converged; if this persists, check the log of the node at each site, and its setting multisite.peers"
     )]
     NotConverged,
     #[error("invalid counter '{0}': expected TABLE.COLUMN, with TABLE spelled as in --table")]
-    GossipCounter(String),
-    #[error("cannot read certificates from {}: {source}", path.display())]
-    TrustedCertificates { path: PathBuf, source: io::Error },
-    #[error(transparent)]
-    OpenDatabase(#[from] pyralog_pyramid::OpenError),
-    #[error("cannot create {}: {source}", path.display())]
-    CreateDirectory { path: PathBuf, source: io::Error },
-    #[error(transparent)]
-    ServeDatabase(#[from] pyralog_session::OpenError),
-    #[error(transparent)]
-    AcceptClock(#[from] pyralog_session::AcceptClockError),
-    #[error(transparent)]
-    Access(#[from] pyralog_server::AccessError),
+    MultisiteCounter(String),
     #[error("cannot get ids: {0}")]
     Ids(#[from] pyralog_obelisk::ClientError),
-    #[error("cannot listen on {address}: {source}; choose another port with --listen")]
-    Listen {
-        address: SocketAddr,
-        source: io::Error,
-    },
     #[error("cannot resolve {0}; expected a host and a port, such as 10.0.0.1:7070")]
     UnknownHost(String),
-    #[error(
-        "the directory belongs to a member of a cluster; connect to its server: pyralog sql --url \
-         postgresql://{address}/pyralog"
-    )]
-    MemberOfCluster { address: String },
     #[error(transparent)]
-    MemberDir(#[from] pyralog_server::MemberDirError),
-    #[error(transparent)]
-    Member(#[from] pyralog_server::MemberError),
-    #[error("{} contains no database; `pyralog db serve` creates one", path.display())]
-    NoDatabase { path: PathBuf },
-    #[error(
-        "{0}. If that is a server, connect to it: pyralog sql --url \
-         postgresql://127.0.0.1:25432/pyralog"
-    )]
-    DatabaseInUse(pyralog_session::OpenError),
-    #[error(
-        "{0}; to copy a running database: pyralog sql -c \"SELECT backup('/path/of/the/copy')\""
-    )]
-    DatabaseServed(pyralog_pyramid::OpenError),
+    MemberDir(#[from] pyralog_members::MemberDirError),
     #[error(transparent)]
     SqlVariables(#[from] ServerUrlError),
     #[error("{}: {problem}; delete the file, or use --url", path.display())]
@@ -177,41 +140,6 @@ pub(crate) enum CliError {
         path: PathBuf,
         problem: ServerUrlError,
     },
-    #[error(
-        "cannot connect to {url}: {source}; start a node with database.enabled=true, or a server with \
-         `pyralog db serve DIR`. To select another one, pass --url, or check PGHOST and PGPORT"
-    )]
-    Connect { url: ServerUrl, source: io::Error },
-    #[error("login to {url} failed: {message}")]
-    LoginRefused { url: ServerUrl, message: String },
-    #[error("lost the connection to {url}: {source}")]
-    ConnectionLost { url: ServerUrl, source: io::Error },
-    #[error("{0}; --offline audits without a node")]
-    AuditNeedsNode(NodeError),
-    #[error(
-        "cannot set {column} of row {key} in {table}: no such row or column, or an invalid value"
-    )]
-    NothingToTamper {
-        table: String,
-        key: String,
-        column: String,
-    },
-    #[error(transparent)]
-    Tamper(#[from] pyralog_pyramid::MaintenanceError),
-    #[error("{message}")]
-    Statement {
-        message: String,
-        /// SQLSTATE.
-        code: String,
-    },
-    #[error("table {table} has no such version of a row with this key; it may have been erased")]
-    NoSuchRow { table: String },
-    #[error(transparent)]
-    ReadDatabase(#[from] pyralog_pyramid::SnapshotError),
-    #[error(transparent)]
-    VerifyDatabase(#[from] pyralog_pyramid::VerifyError),
-    #[error(transparent)]
-    CopyDatabase(#[from] pyralog_kv::CheckpointError),
 
     // Signing guard (slashing protection).
     #[error(
@@ -260,7 +188,9 @@ pub(crate) enum CliError {
     // The genesis document.
     #[error("nothing was added, because it would make the document invalid:\n{}", format_mistakes(.0))]
     NewMistakes(Vec<GenesisError>),
-    #[error("the document has no valid chain_id; `pyralog genesis validate` shows the error")]
+    #[error(
+        "the document has no valid chain_id; `pyralog network genesis validate` shows the error"
+    )]
     NoChainId,
     #[error(
         "release {release} lacks version {version} of the rules, so the chain would stop; name the release that has it"
@@ -269,7 +199,7 @@ pub(crate) enum CliError {
         release: Release,
         version: RulesVersion,
     },
-    #[error("the [network] table has no list named 'bootstrap'; see `pyralog genesis new`")]
+    #[error("the [network] table has no list named 'bootstrap'; see `pyralog network genesis new`")]
     NoPeerList,
     #[error(
         "the node at {url} is on network {found}, but the genesis document defines network \
@@ -284,11 +214,8 @@ pub(crate) enum CliError {
     NoPeerAddress { url: String },
 
     // The node.
-    #[error("invalid node URL in {origin}: {problem}")]
-    InvalidNodeUrl {
-        origin: UrlSource,
-        problem: NodeUrlError,
-    },
+    #[error(transparent)]
+    Sdk(#[from] pyralog_sdk::Error),
     #[error(
         "no admin token: {0}. A node writes it to its home directory at each start; pass that \
          directory with --home DIR, or the file with --admin-token-file FILE"
@@ -302,43 +229,20 @@ pub(crate) enum CliError {
         path.display()
     )]
     NoEndpointFile { path: PathBuf },
-    #[error(transparent)]
-    Node(#[from] NodeError),
-    #[error(
-        "the node at {url} is inconsistent: it reports the genesis hash {named}, but its genesis \
-         document has the hash {found}; do not trust it"
-    )]
-    GenesisMismatch {
-        url: String,
-        named: GenesisHash,
-        found: GenesisHash,
-    },
-    #[error("the node returned invalid data for {what}: {problem}; do not trust it")]
-    InvalidResponse { what: String, problem: DecodeError },
     #[error("the validators of this network are fixed: its genesis has no [membership] section")]
     NoMembership,
     #[error(transparent)]
     Shielded(#[from] ShieldedError),
-    #[error(transparent)]
-    Proving(#[from] ProvingError),
     #[error(transparent)]
     Rollup(#[from] RollupError),
     #[error(transparent)]
     Auction(#[from] AuctionError),
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error(transparent)]
-    LightClient(#[from] LightClientError),
-    #[error(transparent)]
-    Snapshot(#[from] SnapshotError),
     #[error("the ABCI application has returned the error code {code}: {message}")]
     AbciQuery { code: u32, message: String },
     #[error(transparent)]
     Range(#[from] RangeError),
-    #[error(
-        "this network has no {0}; `pyralog query statements` lists its statements, and `pyralog gov propose statement` adds one"
-    )]
-    NoStatement(String),
     #[error(transparent)]
     Timelock(#[from] TimelockError),
     #[error("{0}")]
@@ -357,7 +261,7 @@ pub(crate) enum CliError {
         problem: Box<ParameterError>,
     },
     #[error(
-        "cannot set {name}: {problem}; `pyralog genesis new --chain-id any --consensus {kind}` lists the parameters"
+        "cannot set {name}: {problem}; `pyralog network genesis new --chain-id any --consensus {kind}` lists the parameters"
     )]
     ConsensusParameter {
         kind: pyralog_genesis::ConsensusKind,
@@ -375,8 +279,6 @@ pub(crate) enum CliError {
         file: String,
         problem: EvidenceFileError,
     },
-    #[error("{what} not found at height {height}")]
-    NotFound { what: String, height: Height },
     #[error(
         "the node is now on the network {found} instead of {followed}; cursors are not valid \
          across networks"
@@ -385,14 +287,17 @@ pub(crate) enum CliError {
         followed: GenesisHash,
         found: GenesisHash,
     },
-    #[error("{problem}\nTo resume: pyralog events --after {after}")]
-    SubscriptionLost { after: Cursor, problem: NodeError },
+    #[error("{problem}\nTo resume: pyralog query events --after {after}")]
+    SubscriptionLost {
+        after: Cursor,
+        problem: RequestError,
+    },
 
     // Transactions and proofs.
-    #[error(transparent)]
-    Send(Box<SendError>),
-    #[error("the node returned a proof of another subject than requested; do not trust it")]
-    ProofMismatch,
+    #[error(
+        "the chain of this node accepts none of the evidence; it is reported already, has expired, or proves no offence"
+    )]
+    NothingToReport,
     #[error(
         "the proof is valid, but does not show that the document with the hash {digest} is \
          notarized"
@@ -400,38 +305,12 @@ pub(crate) enum CliError {
     OtherDocument { digest: Hash },
     #[error(transparent)]
     Proof(#[from] ProofFileError),
-    #[error(
-        "{} has no signed tree head: expected the value of pyralog.signed_tree_head, with a valid \
-         signature",
-        .0.display()
-    )]
-    InvalidTreeHead(PathBuf),
-    #[error(
-        "{}: signed by {signer}, which is no keeper of this database according to its anchors",
-        path.display()
-    )]
-    UnknownSigner { path: PathBuf, signer: Address },
-    #[error(
-        "{}: the database has no anchor, which would say whose key signs for it; run SELECT anchor() on \
-         the server, and make a new copy",
-        .0.display()
-    )]
-    NoKnownSigner(PathBuf),
     #[error("{} is not a member directory; pass the data directory of a Pyramid member or validator, or create one with pyralog cluster create", .0.display())]
     NoMember(PathBuf),
     #[error(transparent)]
-    ChangeCluster(#[from] pyralog_server::ChangeClusterError),
+    ChangeCluster(#[from] pyralog_members::ChangeClusterError),
     #[error(transparent)]
     Monitor(#[from] MonitorError),
-    #[error(
-        "the node at {url} is on the network {found}, and the genesis document is that of {expected}; select \
-         another node with --node, or another document"
-    )]
-    OtherNetwork {
-        url: String,
-        found: GenesisHash,
-        expected: GenesisHash,
-    },
     #[error("cannot check the database: {0}")]
     NotMonitored(Box<Self>),
     #[error("cannot read certificates from {file}: {problem}")]
@@ -460,15 +339,27 @@ pub(crate) enum CliError {
 impl CliError {
     /// Reports whether the same transaction may be admitted with another nonce.
     pub(crate) fn is_nonce_race(&self) -> bool {
-        matches!(self, Self::Send(error) if error.is_nonce_race())
+        matches!(self, Self::Sdk(pyralog_sdk::Error::Send(error)) if error.is_nonce_race())
     }
 }
 
-impl From<SendError> for CliError {
-    fn from(error: SendError) -> Self {
-        Self::Send(Box::new(error))
-    }
+/// Converts the parts of the library's error.
+macro_rules! from_sdk {
+    ($($part:ty),+) => {$(
+        impl From<$part> for CliError {
+            fn from(error: $part) -> Self {
+                Self::Sdk(error.into())
+            }
+        }
+    )+};
 }
+from_sdk!(
+    pyralog_client::ClientError,
+    LightClientError,
+    ProvingError,
+    RequestError,
+    SendError
+);
 
 impl From<pyralog_signer::disk::OpenError> for CliError {
     fn from(error: pyralog_signer::disk::OpenError) -> Self {

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::crypto::ring;
 
-use crate::node::{REQUEST_TIMEOUT, root_cause};
+use pyralog_sdk::{REQUEST_TIMEOUT, root_cause};
 
 /// Sends a POST request, and returns the status and the body of the response.
 pub(crate) fn post(

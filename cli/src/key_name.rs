@@ -6,7 +6,7 @@ use std::str::FromStr;
 use pyralog_primitives::text::HexError;
 use pyralog_primitives::{Address, AddressError, PublicKey};
 
-use crate::account_ref::DevelopmentKey;
+use pyralog_sdk::DevelopmentKey;
 
 /// Name of a key: 1 to 64 of `a-z 0-9 . _ -`, starting with a letter or digit. It is also
 /// the name of its file.

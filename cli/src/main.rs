@@ -17,31 +17,23 @@ mod args;
 mod commands;
 mod context;
 mod describe;
-mod endpoint;
 mod error;
 mod exit;
 mod guards;
 mod http;
 mod key_name;
 mod keyring;
-mod node;
 mod password;
 mod payload;
 mod proof_file_error;
 mod proving_key;
-mod randomness;
 mod sending;
 mod sql;
-mod timeout;
 mod zk;
 
 use std::process::ExitCode;
 
 use crate::args::Args;
-
-/// Global allocator. The sessions of a database allocate many small values, on several threads.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     pyralog_terminal::run(|args: &Args| args.global.output, commands::run)

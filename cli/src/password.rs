@@ -63,7 +63,10 @@ pub(crate) fn get_for_server(
 ) -> Result<Zeroizing<String>, CliError> {
     match file {
         Some(path) => read_first_line(console, path),
-        None => prompt(&format!("Password for user {user}: ")),
+        None => match std::env::var("PGPASSWORD") {
+            Ok(password) if !password.is_empty() => Ok(Zeroizing::new(password)),
+            _ => prompt(&format!("Password for user {user}: ")),
+        },
     }
 }
 

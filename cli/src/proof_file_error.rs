@@ -17,8 +17,7 @@ const VERSION: u16 = 2;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProofFileError {
     #[error(
-        "{file} is not a proof file: it does not start with PYRPRF; `pyralog prove` and `pyralog \
-         proof save` write them"
+        "{file} is not a proof file: it does not start with PYRPRF; `pyralog prove` writes them"
     )]
     NotAProofFile { file: String },
     #[error(

@@ -1,11 +1,6 @@
-//! Creates, signs and submits transactions, and waits for their result.
-//!
-//! ```text
-//! actions ─ fee limit, simulate ─▶ draft ─ sign ─▶ transaction ─ submit ─▶ wait
-//! ```
+//! Keys and progress for [the transactions](pyralog_sdk::sending) of commands.
 //!
 //! Invariants:
-//! - a transaction that fails in the node's simulation is not signed;
 //! - a public development key neither signs nor receives tokens, unless the genesis
 //!   document shows that the network is for development;
 //! - the id of a transaction is printed before it is submitted. If no response arrives,
@@ -13,16 +8,31 @@
 //! - a transaction is signed again with another nonce only after the node rejected the
 //!   first, or already had an identical one from another program.
 
-mod draft;
-mod error;
 mod network;
 mod signer;
-mod submit;
-mod wait;
 
-pub(crate) use draft::{Draft, TransactionRequest};
-pub(crate) use error::SendError;
-pub(crate) use network::{Network, fetch_genesis};
+use pyralog_api::TransactionStatus;
+use pyralog_primitives::TransactionId;
+use pyralog_sdk::sending::WaitOptions;
+use pyralog_sdk::{NodeClient, RequestError};
+use pyralog_terminal::Console;
+
+pub(crate) use network::Network;
 pub(crate) use signer::Signer;
-pub(crate) use submit::submit;
-pub(crate) use wait::{WaitOptions, check_outcome, wait};
+
+/// Waits until a transaction reaches the wanted state, and shows the progress.
+pub(crate) fn wait(
+    node: &NodeClient,
+    id: TransactionId,
+    wanted: WaitOptions,
+    console: &Console,
+) -> Result<TransactionStatus, RequestError> {
+    let status = pyralog_sdk::sending::wait(node, id, wanted, |waited| {
+        let (state, seconds, max) = (wanted.state_name(), waited.as_secs(), wanted.timeout);
+        console.progress(format_args!(
+            "waiting until the transaction is {state}: {seconds}s of {max}"
+        ));
+    });
+    console.clear_progress();
+    status
+}

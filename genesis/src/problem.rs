@@ -161,7 +161,7 @@ pub enum Problem {
     // Consensus.
     /// The consensus kind is `gossip`.
     #[error(
-        "gossip has no chain and no genesis document; connect the databases with `pyralog gossip`"
+        "gossip has no chain and no genesis document; connect the databases with `pyralog db multisite`"
     )]
     GossipKind,
     /// A name is not among the choices.
@@ -189,7 +189,7 @@ pub enum Problem {
     },
     /// The consensus kind is that of a rollup.
     #[error(
-        "a rollup has no genesis document; create it on a running chain with `pyralog rollup create`"
+        "a rollup has no genesis document; create it on a running chain with `pyralog zk rollup create`"
     )]
     RollupKind,
     /// The consensus kind does not exist.
@@ -264,7 +264,7 @@ pub enum Problem {
     ApplicationName,
     /// The signature of a validator covers only its key.
     #[error(
-        "this signature does not cover operator and commission; have the validator run `pyralog genesis gentx`"
+        "this signature does not cover operator and commission; have the validator run `pyralog network genesis gentx`"
     )]
     UnsignedOperator,
     /// A field needs another kind of membership.

@@ -71,6 +71,6 @@ export async function health() {
   return [
     h("h1", {}, "Health"),
     table("Health checks", ["Check", "Status", "Cause"], checks.map(row)),
-    note("On the machine of the node, ", h("code", {}, "pyralog doctor"), " checks more, and prints remedies."),
+    note("On the machine of the node, ", h("code", {}, "pyralog node doctor"), " checks more, and prints remedies."),
   ];
 }

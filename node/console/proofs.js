@@ -5,7 +5,7 @@ import { accountLink, blockLink, failure, fields, form, h, json, note, span, tab
 
 /** Size of the largest proof file. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
-const COMMAND = "pyralog light verify FILE --genesis GENESIS";
+const COMMAND = "pyralog verify FILE --genesis GENESIS";
 
 /** Returns the elements that show what a proof says, or why it is not accepted. */
 async function check(bytes, isExpected = () => true) {
@@ -105,7 +105,7 @@ export async function verify() {
       "Choose a file from ",
       h("code", {}, "pyralog prove"),
       " or ",
-      h("code", {}, "pyralog proof save"),
+      h("code", {}, "pyralog prove"),
       ". It does not leave the browser.",
     ),
     form([h("label", {}, "Proof file", input), h("button", {}, "Verify")], async ({ file }) => {

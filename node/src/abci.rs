@@ -28,7 +28,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
 use crate::error::NodeError;
-use crate::home::{Home, read_text, write_secret, write_text};
+use crate::home::{Home, write_secret, write_text};
+use pyralog_signer::read_text;
 
 /// Time for which the node waits until its application accepts connections. Too low: it fails if both start together.
 /// Too high: a wrong address shows late.
@@ -97,8 +98,9 @@ pub enum AbciError {
 
 /// Connection to a `CometBFT` process that drives the ledger.
 pub(crate) struct CometBft {
-    /// Request that has arrived before the store existed, and the queue of further ones.
-    pub(crate) requests: (Option<PendingRequest>, mpsc::Receiver<PendingRequest>),
+    /// Request that has arrived before the store existed.
+    pub(crate) first_request: Option<PendingRequest>,
+    pub(crate) requests: mpsc::Receiver<PendingRequest>,
     pub(crate) rpc: HttpClient,
     pub(crate) snapshot_interval: BlockCount,
 }
@@ -200,7 +202,8 @@ pub(crate) async fn accept_cometbft(
         let _ = reply.send(response);
     }
     Ok(CometBft {
-        requests: (first, requests),
+        first_request: first,
+        requests,
         rpc,
         snapshot_interval: args.snapshot_interval,
     })
@@ -295,6 +298,6 @@ pub(crate) async fn connect_app(
         state: state.unwrap_or_default(),
         record_file: &home.store().with_file_name("abci-block"),
     };
-    let app = ExternalApp::handshake(settings, genesis, (&replica.ledger, replica.store())).await;
+    let app = ExternalApp::handshake(settings, genesis, &replica.ledger, replica.store()).await;
     Ok(Some(app.map_err(Halt::App)?))
 }

@@ -25,7 +25,8 @@ use pyralog_api::PeerView;
 use pyralog_genesis::Genesis;
 use pyralog_primitives::Height;
 use pyralog_primitives::block::Block;
-use pyralog_session::{ExternalRows, ExternalSchema, ExternalTables, WeakDatabase};
+use pyralog_pyramid::PartitionSnapshot;
+use pyralog_session::{ExternalRows, ExternalSchema, ExternalTables};
 use pyralog_store::Store;
 use pyralog_types::storage::StorageError;
 
@@ -46,8 +47,6 @@ pub(crate) struct Sources {
     pub(crate) branch: Box<dyn Fn() -> Vec<Arc<Block>> + Send + Sync>,
     /// Returns the connected peers.
     pub(crate) peers: Box<dyn Fn() -> Vec<PeerView> + Send + Sync>,
-    /// Database, for its anchors. It refers to these tables.
-    pub(crate) database: WeakDatabase,
 }
 
 impl ChainTables {
@@ -64,13 +63,18 @@ impl ExternalTables for ChainTables {
         &self.schema
     }
 
-    fn rows(&self, height: Option<u64>) -> Result<Arc<dyn ExternalRows>, StorageError> {
+    fn rows(
+        &self,
+        log: &PartitionSnapshot,
+        height: Option<u64>,
+    ) -> Result<Arc<dyn ExternalRows>, StorageError> {
         let view = self.sources.store.view().map_err(StorageError::new)?;
         let height = height.map_or(view.head().height, Height::new);
         let rows = ChainRows::new(
             Arc::clone(&self.sources),
             Arc::clone(&self.schema),
             view,
+            log.clone(),
             height,
         );
         Ok(Arc::new(rows))

@@ -4,15 +4,18 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use pyralog_core::chain::{ChainStartError, ConsensusDataError, Halt, RemoteSignerError};
-use pyralog_core::exit::Exit;
+use pyralog_io::exit::Exit;
 use pyralog_kv::OpenError as StoreError;
 use pyralog_primitives::Address;
+use pyralog_server::{MemberError, ServerError};
 use pyralog_signer::FileError;
 use pyralog_signer::disk::OpenError as OpenFileError;
 use pyralog_store::replica::OpenError;
 use pyralog_swarm::StartError;
+use pyralog_terminal::{CommandError, ConsoleError};
 
 use crate::abci::AbciError;
+use crate::data::DataError;
 use crate::roles::RoleError;
 
 /// Error that prevents a node from starting, or stops it. The operator must act.
@@ -21,15 +24,42 @@ pub enum NodeError {
     /// No data directory is configured.
     #[error("no data directory: neither HOME nor XDG_DATA_HOME is set; use --home DIR")]
     NoHome,
+    /// Flags or settings do not fit together.
+    #[error("{0}")]
+    Usage(String),
+    /// A setting is invalid.
+    #[error("{key}: {problem}")]
+    Setting {
+        /// Key of the setting.
+        key: &'static str,
+        /// Cause and remedy.
+        problem: String,
+    },
+    /// The data directory has other files.
+    #[error("{} is not empty, and has no config.toml; name a new directory, or that of a node", .0.display())]
+    ForeignDirectory(PathBuf),
+    /// The data directory has the layout of an earlier version.
+    #[error("the folder database in {} has the layout of an earlier version; move its content one level up, and delete it", .0.display())]
+    OldLayout(PathBuf),
     /// A Pyramid or Obelisk member cannot start or continue.
     #[error(transparent)]
     Role(#[from] RoleError),
+    /// A `data` command has failed.
+    #[error(transparent)]
+    Data(#[from] DataError),
+    /// A request to another node has failed.
+    #[error(transparent)]
+    Client(#[from] pyralog_sdk::Error),
+    /// The result of a command cannot be printed.
+    #[error(transparent)]
+    Console(#[from] ConsoleError),
     /// ABCI is not configured correctly.
     #[error(transparent)]
     Abci(#[from] AbciError),
     /// Neither `--dev` nor `--genesis` was given.
     #[error(
-        "no network selected; use --dev for a development network, or --genesis FILE to join one"
+        "no network selected; use --dev for a development network, --genesis FILE to join one, or --role pyramid \
+         for a database without a network"
     )]
     NoNetwork,
     /// A file could not be read or written.
@@ -123,7 +153,7 @@ pub enum NodeError {
         problem: &'static str,
     },
     /// The password of the validator key is missing.
-    #[error("the validator key is encrypted; use --password-file FILE")]
+    #[error("the key is encrypted; use --password-file FILE")]
     NoPassword,
     /// The remote signer cannot be used.
     #[error(transparent)]
@@ -145,39 +175,17 @@ pub enum NodeError {
     /// Another process uses the data of the chain.
     #[error("{0}; stop it, or start another instance with --instance 1")]
     InUse(StoreError),
-    /// The SQL database cannot be opened.
-    #[error("cannot open the SQL database: {0}")]
-    Database(#[from] pyralog_session::OpenError),
-    /// Everyone in the network could use the SQL database.
-    #[error(
-        "database.listen: other machines can reach {0}, so clients need passwords: set database.auth \
-         to \"scram-sha-256\""
-    )]
-    DatabaseTrust(SocketAddr),
-    /// The certificate of the SQL database is missing.
-    #[error(
-        "database.listen: clients of {0} need a certificate: set both database.tls_cert and \
-         database.tls_key"
-    )]
-    DatabaseTls(SocketAddr),
-    /// The certificate of the SQL database is invalid.
-    #[error("database.tls_cert: {0}")]
-    DatabaseCertificate(#[from] pyralog_pgwire::TlsError),
-    /// Only one of the certificate and its key is set.
-    #[error("database.tls_cert and database.tls_key must be set together")]
-    HalfOfDatabaseTls,
-    /// Nobody can log in to the SQL database.
-    #[error(
-        "database.auth: no user of the SQL database has a password; write one for the user postgres \
-         into the first line of a file, and set database.password_file to its path"
-    )]
-    NoDatabasePassword,
-    /// The password file of the SQL database is empty.
-    #[error("database.password_file: the first line of {} is empty", .0.display())]
-    EmptyDatabasePassword(PathBuf),
-    /// The SQL database cannot use passwords.
-    #[error("SQL database: {0}")]
-    DatabasePasswords(pyralog_session::PasswordError),
+    /// Another node uses the data directory.
+    #[error("{} is in use by process {process}; stop it, or start this node with --instance 1 or another --data-dir", dir.display())]
+    DirectoryInUse {
+        /// Data directory.
+        dir: PathBuf,
+        /// Id of the other process.
+        process: String,
+    },
+    /// The SQL database cannot start or continue.
+    #[error(transparent)]
+    Database(#[from] ServerError),
     /// The limits of the mempool are inconsistent.
     #[error("mempool: {0}")]
     Mempool(#[from] pyralog_chain::mempool::LimitsError),
@@ -193,6 +201,16 @@ pub enum NodeError {
         what: &'static str,
         /// Setting that contains the address.
         setting: &'static str,
+        /// Cause.
+        source: std::io::Error,
+    },
+    /// A subcommand cannot listen on an address.
+    #[error("cannot listen on {address}: {source}; choose another port with {flag}")]
+    ListenFlag {
+        /// Address.
+        address: SocketAddr,
+        /// Flag that contains the address.
+        flag: &'static str,
         /// Cause.
         source: std::io::Error,
     },
@@ -227,6 +245,12 @@ impl From<OpenError> for NodeError {
     }
 }
 
+impl From<pyralog_sdk::RequestError> for NodeError {
+    fn from(error: pyralog_sdk::RequestError) -> Self {
+        Self::Client(error.into())
+    }
+}
+
 impl From<ChainStartError> for NodeError {
     fn from(error: ChainStartError) -> Self {
         match error {
@@ -246,33 +270,46 @@ impl NodeError {
         }
     }
 
-    /// Returns the exit code for this error.
-    pub fn exit_code(&self) -> Exit {
+    pub(crate) fn setting<E: ToString>(key: &'static str) -> impl Fn(E) -> Self {
+        move |problem| Self::Setting {
+            key,
+            problem: problem.to_string(),
+        }
+    }
+}
+
+impl CommandError for NodeError {
+    fn is_broken_pipe(&self) -> bool {
+        matches!(self, Self::Console(error) if error.is_broken_pipe())
+    }
+
+    fn exit_code(&self) -> Exit {
         match self {
-            Self::NoHome | Self::NoNetwork | Self::NoPassword | Self::WrongConsensus { .. } => {
-                Exit::Usage
-            }
+            Self::Usage(_)
+            | Self::NoHome
+            | Self::NoNetwork
+            | Self::NoPassword
+            | Self::WrongConsensus { .. } => Exit::Usage,
             Self::InUse(_)
+            | Self::DirectoryInUse { .. }
             | Self::ConsensusData(ConsensusDataError::File(OpenFileError::InUse { .. })) => {
                 Exit::InUse
             }
-            Self::Database(error) if error.is_in_use() => Exit::InUse,
+            Self::Database(error) => server_exit_code(error),
+            Self::Data(error) => error.exit_code(),
+            Self::Client(error) => error.exit_code(),
+            Self::Console(error) => error.exit_code(),
             Self::File(error) if error.is_io() => Exit::Io,
             Self::Io { .. }
             | Self::NodeKey { .. }
             | Self::Swarm(StartError::File(_))
-            | Self::ConsensusData(_)
-            | Self::Database(_)
-            | Self::DatabaseCertificate(_)
-            | Self::DatabasePasswords(_) => Exit::Io,
+            | Self::ConsensusData(_) => Exit::Io,
             Self::Genesis { .. }
+            | Self::Setting { .. }
+            | Self::ForeignDirectory(_)
+            | Self::OldLayout(_)
             | Self::Config(_)
             | Self::Abci(_)
-            | Self::DatabaseTrust(_)
-            | Self::DatabaseTls(_)
-            | Self::HalfOfDatabaseTls
-            | Self::NoDatabasePassword
-            | Self::EmptyDatabasePassword(_)
             | Self::Log(_)
             | Self::P2pRequired { .. }
             | Self::Peer { .. }
@@ -286,6 +323,7 @@ impl NodeError {
             | Self::File(_)
             | Self::Signer(_)
             | Self::Listen { .. }
+            | Self::ListenFlag { .. }
             | Self::Randomness(_)
             | Self::Swarm(_)
             | Self::ShutdownTimeout { .. } => Exit::Runtime,
@@ -293,6 +331,21 @@ impl NodeError {
             Self::Halt(halt) => halt.exit_code(),
             Self::Role(error) => error.exit_code(),
         }
+    }
+}
+
+fn server_exit_code(error: &ServerError) -> Exit {
+    match error {
+        ServerError::Open(error) if error.is_in_use() => Exit::InUse,
+        ServerError::Member(MemberError::Rows(error)) if error.is_in_use() => Exit::InUse,
+        ServerError::Access(error) if error.is_usage() => Exit::Config,
+        ServerError::Member(MemberError::Dir(pyralog_members::MemberDirError::Lost { .. })) => {
+            Exit::Io
+        }
+        ServerError::Member(MemberError::Dir(_))
+        | ServerError::Open(pyralog_session::OpenError::Replicated) => Exit::Config,
+        ServerError::Member(MemberError::Listen { .. }) | ServerError::Listener(_) => Exit::Runtime,
+        _ => Exit::Io,
     }
 }
 

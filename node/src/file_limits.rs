@@ -64,7 +64,7 @@ impl FileLimits {
 }
 
 /// Raises the soft limit to the hard limit, and returns the result.
-pub(crate) fn raise_limit() -> u64 {
+fn raise_limit() -> u64 {
     const NO_LIMIT: u64 = u64::MAX;
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = Rlimit {
@@ -81,6 +81,7 @@ pub(crate) fn raise_limit() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pyralog_terminal::CommandError as _;
 
     /// Minimum that a node without a database needs to start.
     const FILE_LIMIT_MIN: u64 = RESERVED_FILES + STORE_MIN + CONNECTIONS_MIN;
@@ -136,6 +137,6 @@ mod tests {
         let error = FileLimits::distribute(FILE_LIMIT_MIN - 1, 1, None).unwrap_err();
         let text = error.to_string();
         assert!(text.contains("ulimit -n"), "{text}");
-        assert_eq!(error.exit_code(), pyralog_core::exit::Exit::Config);
+        assert_eq!(error.exit_code(), pyralog_io::exit::Exit::Config);
     }
 }

@@ -5,97 +5,110 @@
 //! HOME/endpoint            RPC address of the node that started last
 //! HOME/sql-endpoint        address of the SQL database of the node that started last
 //! HOME/admin-token         authorizes administration; new at each start
-//! HOME/CHAIN/config.toml   configuration
-//! HOME/CHAIN/genesis.toml  genesis document, to verify proofs against
-//! HOME/CHAIN/store/        storage of the chain; never edit it
-//! HOME/CHAIN/database/     SQL database
-//! HOME/CHAIN/consensus/    write-ahead logs of consensus
-//! HOME/CHAIN/node.key      key that identifies the node to peers; created at the first start
-//! HOME/CHAIN/keeper.key    key that pays for the anchors of the database; created at the first start
-//! HOME/CHAIN/peers/        known peers and banned peers
 //! HOME/guard/              signing guard of the validator key; never delete or copy it
+//! DATA/config.toml         configuration
+//! DATA/genesis.toml        genesis document, to verify proofs against
+//! DATA/store/              storage of the chain; never edit it
+//! DATA/consensus/          write-ahead logs of consensus
+//! DATA/node.key            key that identifies the node to peers; created at the first start
+//! DATA/peers/              known peers and banned peers
+//! DATA/rows/, DATA/ids/    SQL database, and its ID service
+//! DATA/login-secret        keeps failed logins from revealing which roles exist
+//! DATA/keeper.key          key that pays for the anchors of the database; created when it is needed
+//! DATA/cluster.toml, DATA/member.key, DATA/raft/    member of a cluster
+//! DATA/obelisk/            ID service of the role `obelisk`
 //! ```
 //!
-//! Further instances of a chain use `CHAIN-N` in place of `CHAIN`.
+//! `DATA` is `--data-dir`, else `HOME/CHAIN`, or `HOME/standalone` without a network. Further instances append `-N`.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{self, DirBuilder};
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use pyralog_config::home_directory;
 use pyralog_genesis::ChainId;
-use pyralog_signer::FileError;
+use pyralog_io::file::{Access, write_atomically};
+use pyralog_io::lock::{LockError, LockFile};
+use pyralog_signer::{FileError, read_text};
 use pyralog_store::replica::snapshot::SnapshotDir;
 
 use crate::args::{Args, Command};
 use crate::error::NodeError;
 
+/// Name of the data directory of a node without a network.
+pub(crate) const STANDALONE: &str = "standalone";
+/// Directory of the role `obelisk`.
+pub(crate) const OBELISK: &str = "obelisk";
+/// Files of which a data directory has at least one, unless it is empty.
+const MARKS: [&str; 4] = ["config.toml", "cluster.toml", "rows", "store"];
+
 /// Directories of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct Home {
     pub(crate) directory: PathBuf,
-    pub(crate) chain: PathBuf,
+    pub(crate) data: PathBuf,
     /// Set under `CometBFT`, whose blocks have no certificates and must not mix with others.
     is_abci: bool,
 }
 
 impl Home {
-    pub(crate) fn of(args: &Args, chain_id: &ChainId) -> Result<Self, NodeError> {
-        let directory = home_directory(args.home.as_ref(), std::env::var_os);
+    pub(crate) fn of(args: &Args, chain_id: Option<&ChainId>) -> Result<Self, NodeError> {
+        // A service may have no home directory.
+        let directory =
+            home_directory(args.home.as_ref(), std::env::var_os).or_else(|| args.data_dir.clone());
         let directory = directory.ok_or(NodeError::NoHome)?;
-        let name = match args.instance {
-            0 => chain_id.to_string(),
-            instance => format!("{chain_id}-{instance}"),
-        };
-        let chain = directory.join(name);
+        let name = chain_id.map_or(STANDALONE, ChainId::as_str);
+        let data = args
+            .data_dir
+            .clone()
+            .unwrap_or_else(|| match args.instance {
+                0 => directory.join(name),
+                instance => directory.join(format!("{name}-{instance}")),
+            });
         let is_abci = matches!(args.command, Some(Command::Abci(_)));
         Ok(Self {
             directory,
-            chain,
+            data,
             is_abci,
         })
     }
 
     pub(crate) fn config(&self) -> PathBuf {
-        self.chain.join("config.toml")
+        self.data.join("config.toml")
     }
 
     pub(crate) fn genesis(&self) -> PathBuf {
-        self.chain.join("genesis.toml")
+        self.data.join("genesis.toml")
     }
 
     pub(crate) fn store(&self) -> PathBuf {
-        self.chain
+        self.data
             .join(if self.is_abci { "abci-store" } else { "store" })
     }
 
     pub(crate) fn snapshots(&self) -> SnapshotDir {
-        SnapshotDir(self.chain.join(if self.is_abci {
+        SnapshotDir(self.data.join(if self.is_abci {
             "abci-snapshots"
         } else {
             "snapshots"
         }))
     }
 
-    pub(crate) fn database(&self) -> PathBuf {
-        self.chain.join("database")
-    }
-
     pub(crate) fn consensus(&self) -> PathBuf {
-        self.chain.join("consensus")
+        self.data.join("consensus")
     }
 
     pub(crate) fn node_key(&self) -> PathBuf {
-        self.chain.join("node.key")
+        self.data.join("node.key")
     }
 
     pub(crate) fn keeper_key(&self) -> PathBuf {
-        self.chain.join("keeper.key")
+        self.data.join("keeper.key")
     }
 
     pub(crate) fn peers(&self) -> PathBuf {
-        self.chain.join("peers")
+        self.data.join("peers")
     }
 
     pub(crate) fn endpoint(&self) -> PathBuf {
@@ -110,19 +123,45 @@ impl Home {
         self.directory.join("admin-token")
     }
 
+    /// Refuses a directory that holds something else than the data of a node.
+    pub(crate) fn check_layout(&self, args: &Args) -> Result<(), NodeError> {
+        if self
+            .data
+            .join("database")
+            .join(pyralog_session::ROWS)
+            .exists()
+        {
+            return Err(NodeError::OldLayout(self.data.clone()));
+        }
+        let mut entries = fs::read_dir(&self.data).into_iter().flatten().flatten();
+        let is_foreign = entries.any(|entry| entry.file_name() != "lost+found")
+            && !MARKS.iter().any(|mark| self.data.join(mark).exists());
+        if is_foreign && args.data_dir.is_some() {
+            return Err(NodeError::ForeignDirectory(self.data.clone()));
+        }
+        Ok(())
+    }
+
+    /// Keeps other nodes out of the data directory, whatever their roles.
+    pub(crate) fn lock(&self) -> Result<LockFile, NodeError> {
+        let path = self.data.join("lock");
+        LockFile::acquire(&path).map_err(|error| match error {
+            LockError::InUse(process) => NodeError::DirectoryInUse {
+                dir: self.data.clone(),
+                process: process.map_or_else(|| "?".to_owned(), |id| id.to_string()),
+            },
+            LockError::Io { source, .. } => NodeError::io("lock", &path)(source),
+        })
+    }
+
     /// Creates the directories with access for the owner only.
     pub(crate) fn create(&self) -> Result<(), NodeError> {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700);
-        builder
-            .create(&self.chain)
-            .map_err(NodeError::io("create", &self.chain))
+        [&self.directory, &self.data]
+            .into_iter()
+            .try_for_each(|dir| builder.create(dir).map_err(NodeError::io("create", dir)))
     }
-}
-
-/// Reads a text file of limited size.
-pub(crate) fn read_text(path: &Path, bytes_max: usize) -> Result<String, NodeError> {
-    Ok(pyralog_signer::read_text(path, bytes_max)?)
 }
 
 /// Like [`read_text`], but returns `None` if the file does not exist.
@@ -131,36 +170,17 @@ pub(crate) fn read_text_if_exists(
     bytes_max: usize,
 ) -> Result<Option<String>, NodeError> {
     match read_text(path, bytes_max) {
-        Err(NodeError::File(FileError::Io { source, .. }))
-            if source.kind() == ErrorKind::NotFound =>
-        {
-            Ok(None)
-        }
-        read => read.map(Some),
+        Err(FileError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(None),
+        read => Ok(Some(read?)),
     }
 }
 
 /// Writes a file atomically, replacing an existing one.
 pub(crate) fn write_text(path: &Path, text: &str) -> Result<(), NodeError> {
-    write_with_mode(path, text, 0o666)
+    write_atomically(path, text.as_bytes(), Access::Default).map_err(NodeError::io("write", path))
 }
 
 /// Like [`write_text`], with access for the owner only.
 pub(crate) fn write_secret(path: &Path, text: &str) -> Result<(), NodeError> {
-    write_with_mode(path, text, 0o600)
-}
-
-fn write_with_mode(path: &Path, text: &str, mode: u32) -> Result<(), NodeError> {
-    let failed = || NodeError::io("write", path);
-    let staged = path.with_extension("new");
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(mode);
-    let mut file = options.open(&staged).map_err(failed())?;
-    file.write_all(text.as_bytes()).map_err(failed())?;
-    file.sync_all().map_err(failed())?;
-    fs::rename(&staged, path).map_err(failed())?;
-    // Otherwise a power failure can undo the rename.
-    let parent = path.parent().unwrap_or(Path::new("."));
-    let synced = File::open(parent).and_then(|parent| parent.sync_all());
-    synced.map_err(failed())
+    write_atomically(path, text.as_bytes(), Access::Owner).map_err(NodeError::io("write", path))
 }

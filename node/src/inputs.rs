@@ -3,21 +3,24 @@
 use std::path::PathBuf;
 
 use pyralog_chain::ConsensusSchedule;
-use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, commented_defaults};
+use pyralog_config::home_directory;
+use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, Roles, Settings, commented_defaults};
 use pyralog_core::chain::{MinerSettings, ValidatorKey};
 use pyralog_core::development;
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
 use pyralog_primitives::{BlockId, Height, SecretKey};
+use pyralog_sdk::{NodeClient, NodeEndpoint, NodeUrl};
 use pyralog_signer::{Endpoint, read_token, unlock_key};
 
 use crate::args::{Args, Command};
 use crate::error::NodeError;
-use crate::home::{Home, read_text, read_text_if_exists, write_text};
+use crate::home::{Home, read_text_if_exists, write_secret, write_text};
+use pyralog_signer::read_text;
 
 /// Defaults of development mode: a console, a database, no limits per client address, and no peers.
 const DEVELOPMENT_SETTINGS: [(&str, &str); 5] = [
     ("console.enabled", "true"),
-    ("database.enabled", "true"),
+    ("node.roles", "network,pyramid"),
     ("rpc.rate_limit", "0"),
     ("rpc.connections_per_address_max", "0"),
     ("p2p.enabled", "false"),
@@ -41,13 +44,18 @@ pub(crate) struct ChainSpec {
 impl ChainSpec {
     /// Reads the genesis document that the command line selects.
     pub(crate) fn of(args: &Args) -> Result<Self, NodeError> {
+        Self::find(args)?.ok_or(NodeError::NoNetwork)
+    }
+
+    /// Like [`Self::of`]; `None` if it selects none.
+    pub(crate) fn find(args: &Args) -> Result<Option<Self>, NodeError> {
         let (path, document) = match &args.genesis {
             Some(path) => (path.clone(), read_text(path, GENESIS_BYTES_MAX)?),
             None if args.dev => (PathBuf::from("--dev"), development::genesis_document()),
-            None => return Err(NodeError::NoNetwork),
+            None => return Ok(None),
         };
         match Genesis::parse(&document) {
-            Ok(genesis) => Ok(Self {
+            Ok(genesis) => Ok(Some(Self {
                 genesis_document: document,
                 genesis,
                 skipped_upgrade: args.skip_upgrade,
@@ -62,14 +70,18 @@ impl ChainSpec {
                         recipient,
                         rate_max: args.mine_rate_max,
                     }),
-            }),
+            })),
             Err(mistakes) => Err(NodeError::Genesis { path, mistakes }),
         }
     }
 }
 
 /// Checks that the command line suits the consensus of genesis.
-pub(crate) fn check_role(args: &Args, genesis: &Genesis, has_app: bool) -> Result<(), NodeError> {
+pub(crate) fn check_consensus(
+    args: &Args,
+    genesis: &Genesis,
+    has_app: bool,
+) -> Result<(), NodeError> {
     let (consensus, has_key) = (genesis.consensus(), args.is_validator());
     let kind = consensus.kind();
     let is_external = has_app || matches!(args.command, Some(Command::Abci(_)));
@@ -124,10 +136,12 @@ pub(crate) fn load_settings(args: &Args, home: &Home) -> Result<LoadedConfig, No
         layers = layers.file(path, text);
     }
     let environment = std::env::vars_os();
+    let roles = (!args.role.is_empty()).then(|| format!("node.roles={}", args.role.join(",")));
     let mut loaded = layers
         .environment(environment)
-        .set(args.set.clone())
+        .set(args.set.iter().cloned().chain(roles).collect::<Vec<_>>())
         .load()?;
+    loaded.resolve_paths(&home.data);
     if args.with_unused_ports {
         loaded.use_unused_ports();
     } else {
@@ -136,13 +150,95 @@ pub(crate) fn load_settings(args: &Args, home: &Home) -> Result<LoadedConfig, No
     Ok(loaded)
 }
 
+/// Checks that each flag and setting has the role that uses it.
+pub(crate) fn check_roles(
+    args: &Args,
+    settings: &Settings,
+    has_genesis: bool,
+) -> Result<(), NodeError> {
+    let Roles {
+        network,
+        pyramid,
+        obelisk,
+    } = settings.node.roles;
+    let is_abci = matches!(args.command, Some(Command::Abci(_)));
+    let (mirror, multisite, anchor_node) = (
+        &settings.mirror,
+        &settings.multisite,
+        &settings.database.anchor_node,
+    );
+    if !has_genesis && (network || anchor_node.is_some()) {
+        return Err(NodeError::NoNetwork);
+    }
+    let uses_genesis =
+        anchor_node.is_some() || pyramid && settings.database.anchor_interval.get() == 0;
+    let needs = [
+        (
+            has_genesis.then_some(if args.dev { "--dev" } else { "--genesis" }),
+            network || uses_genesis || args.network_flag().is_some(),
+            "the role network, or the role pyramid with database.anchor_node",
+        ),
+        (
+            args.network_flag().or(is_abci.then_some("abci")),
+            network,
+            "the role network",
+        ),
+        (
+            args.join.as_ref().map(|_| "--join"),
+            pyramid || obelisk,
+            "the role pyramid or obelisk",
+        ),
+        (
+            args.member.as_ref().map(|_| "--member"),
+            pyramid,
+            "the role pyramid",
+        ),
+        (
+            anchor_node.as_ref().map(|_| "database.anchor_node"),
+            pyramid && !network,
+            "the role pyramid without the role network",
+        ),
+        (
+            mirror.source.as_ref().map(|_| "mirror.source"),
+            pyramid,
+            "the role pyramid",
+        ),
+        (
+            mirror.tables.0.first().map(|_| "mirror.tables"),
+            mirror.source.is_some(),
+            "mirror.source",
+        ),
+        (
+            multisite.enabled.then_some("multisite.enabled"),
+            pyramid,
+            "the role pyramid",
+        ),
+        (
+            multisite.peers.0.first().map(|_| "multisite.peers"),
+            multisite.enabled,
+            "multisite.enabled",
+        ),
+    ];
+    for (given, is_met, need) in needs {
+        if let Some(given) = given.filter(|_| !is_met) {
+            return Err(NodeError::Usage(format!(
+                "{given} needs {need}; change one of them"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Writes the files of a first start: the default configuration, and the genesis document
 /// for verifying proofs.
-pub(crate) fn write_files(home: &Home, network: &ChainSpec) -> Result<(), NodeError> {
+pub(crate) fn write_files(home: &Home, network: Option<&ChainSpec>) -> Result<(), NodeError> {
     home.create()?;
     if !home.config().exists() {
-        write_text(&home.config(), &commented_defaults())?;
+        write_secret(&home.config(), &commented_defaults())?;
     }
+    let Some(network) = network else {
+        return Ok(());
+    };
     let kept = read_text_if_exists(&home.genesis(), GENESIS_BYTES_MAX)?;
     let kept = kept.and_then(|text| Genesis::parse(&text).ok());
     match kept.map(|genesis| genesis.hash()) {
@@ -156,7 +252,8 @@ pub(crate) fn write_files(home: &Home, network: &ChainSpec) -> Result<(), NodeEr
 pub(crate) fn validator_key(
     args: &Args,
     home: &Home,
-    (genesis, has_app): (&Genesis, bool),
+    genesis: &Genesis,
+    has_app: bool,
 ) -> Result<Option<ValidatorKey>, NodeError> {
     let key = if let Some(name) = &args.validator_key {
         let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
@@ -193,4 +290,26 @@ pub(crate) fn account_key(args: &Args, home: &Home) -> Result<Option<SecretKey>,
     };
     let password = args.password_file.as_ref().ok_or(NodeError::NoPassword)?;
     Ok(Some(unlock_key(&home.directory, name, password)?))
+}
+
+/// Another node, for the subcommands that are its client.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RemoteNode {
+    #[arg(
+        long,
+        value_name = "URL",
+        help = "URL of a node [default: $PYRALOG_NODE, else the URL in HOME/endpoint, else http://127.0.0.1:26657]"
+    )]
+    node: Option<NodeUrl>,
+}
+
+impl RemoteNode {
+    /// Returns a client. Sends no request yet.
+    pub(crate) fn connect(&self, args: &Args) -> Result<NodeClient, NodeError> {
+        let home = home_directory(args.home.as_ref(), std::env::var_os);
+        Ok(NodeClient::new(
+            NodeEndpoint::select(self.node.as_ref(), home.as_deref())?,
+            None,
+        )?)
+    }
 }

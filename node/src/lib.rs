@@ -1,5 +1,15 @@
-//! Node program: reads its inputs, and starts the [chain](pyralog_core), the database and the
-//! [interfaces](pyralog_rpc). The rules of the chain are in other crates.
+//! Node program: everything that listens, or opens a data directory. The rules are in other crates.
+//!
+//! | step of a start | function | file |
+//! |---|---|---|
+//! | 1. read flags, `config.toml`, genesis and keys; start the log | `run_node` | `run.rs` |
+//! | 2. start the telemetry, and each role | `Node::start` | `node.rs` |
+//! | `network`: the [chain](pyralog_core), peers and [RPC](pyralog_rpc) | `OpenNetwork::open`, `start` | `roles/network.rs` |
+//! | `pyramid`: the [database](pyralog_server), and its tasks: anchors, mirror, multi-site | `start` | `roles/pyramid.rs`, `tasks.rs` |
+//! | `obelisk`: the ID service | `start` | `roles/obelisk.rs` |
+//! | 3. wait for a signal or an error, and stop | `run_until_stopped` | `shutdown.rs` |
+//!
+//! The subcommands are in `data.rs`, `light.rs`, `sequencer.rs` and `abci.rs`.
 //!
 //! Invariants:
 //! - the node reports something as final only once it is durable on this node;
@@ -8,22 +18,26 @@
 //! - neither a shutdown nor a kill loses acknowledged data.
 
 mod abci;
+mod anchor;
 mod args;
 mod banner;
 mod chain_tables;
-mod database;
+mod data;
 mod error;
 mod file_limits;
 mod home;
 mod inputs;
+mod light;
 mod listener;
 mod node;
 mod peers;
 mod progress;
 mod roles;
 mod run;
+mod sequencer;
 mod shared_chain;
 mod shutdown;
+mod tasks;
 mod ticker;
 
 pub use abci::AbciError;

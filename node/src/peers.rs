@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use pyralog_config::{P2pSettings, PeerNames};
+use pyralog_config::{Names, P2pSettings};
 use pyralog_core::chain::{ChainHead, ValidatorKey};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{Hash, PublicKey, SecretKey};
@@ -118,15 +118,12 @@ fn bootstrap_peers(
     Ok(all)
 }
 
-fn parse_peer_ids(setting: &'static str, texts: &PeerNames) -> Result<BTreeSet<PeerId>, NodeError> {
+fn parse_peer_ids(setting: &'static str, texts: &Names) -> Result<BTreeSet<PeerId>, NodeError> {
     let keys: Vec<PublicKey> = parse(setting, texts)?;
     Ok(keys.into_iter().map(PeerId::new).collect())
 }
 
-fn parse<T: std::str::FromStr>(
-    setting: &'static str,
-    texts: &PeerNames,
-) -> Result<Vec<T>, NodeError> {
+fn parse<T: std::str::FromStr>(setting: &'static str, texts: &Names) -> Result<Vec<T>, NodeError> {
     let parse = |text: &String| {
         text.parse().map_err(|_| NodeError::Peer {
             setting,
@@ -137,7 +134,7 @@ fn parse<T: std::str::FromStr>(
 }
 
 /// Reads a key of the node itself, or creates it at the first start.
-pub(crate) fn load_key(path: PathBuf) -> Result<SecretKey, NodeError> {
+fn load_key(path: PathBuf) -> Result<SecretKey, NodeError> {
     if let Some(text) = read_text_if_exists(&path, KEY_TEXT_BYTES_MAX)? {
         let text = Zeroizing::new(text);
         let seed = text.trim().parse::<Hash>();

@@ -32,17 +32,17 @@ pub(crate) async fn show_progress(
     line: Option<StatusLine>,
     mut stop: watch::Receiver<bool>,
 ) {
-    let mut telling = ProgressTracker::default();
+    let mut reporter = ProgressTracker::default();
     loop {
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => break,
             () = tokio::time::sleep(REFRESH_INTERVAL) => {}
         }
         let behind = syncing.is_syncing().then(|| syncing.target());
-        let said = telling.update(Instant::now(), feed.head().height, behind);
-        match (said, &line) {
+        let report = reporter.update(Instant::now(), feed.head().height, behind);
+        match (report, &line) {
             (ProgressReport::Progress(progress), Some(line)) => line.show(&progress.text()),
-            (ProgressReport::Progress(progress), None) => telling.log(Instant::now(), &progress),
+            (ProgressReport::Progress(progress), None) => reporter.log(Instant::now(), &progress),
             (ProgressReport::SyncSummary(over), line) => {
                 clear(line.as_ref());
                 if let Some(SyncSummary { blocks, span }) = over {
@@ -274,7 +274,7 @@ mod tests {
     #[test]
     fn rate_is_measured_over_the_recent_window() {
         let begin = Instant::now();
-        let mut telling = ProgressTracker::default();
+        let mut reporter = ProgressTracker::default();
         let mut last = None;
         for second in 0..60 {
             // Ten blocks a second, then a hundred.
@@ -284,8 +284,8 @@ mod tests {
                 300 + (second - 30) * 100
             };
             let at = begin + Duration::from_secs(second);
-            let said = telling.update(at, Height::new(height), Some(Height::new(5_000)));
-            let ProgressReport::Progress(progress) = said else {
+            let report = reporter.update(at, Height::new(height), Some(Height::new(5_000)));
+            let ProgressReport::Progress(progress) = report else {
                 panic!("it is behind");
             };
             last = progress.blocks_per_second;
@@ -295,12 +295,12 @@ mod tests {
 
     #[test]
     fn node_that_is_a_few_blocks_behind_shows_no_progress() {
-        let mut telling = ProgressTracker::default();
+        let mut reporter = ProgressTracker::default();
         let now = Instant::now();
-        let said = telling.update(now, Height::new(5), Some(Height::new(10)));
-        assert!(matches!(said, ProgressReport::Nothing));
+        let report = reporter.update(now, Height::new(5), Some(Height::new(10)));
+        assert!(matches!(report, ProgressReport::Nothing));
         assert!(matches!(
-            telling.update(now, Height::new(10), None),
+            reporter.update(now, Height::new(10), None),
             ProgressReport::Nothing
         ));
     }
@@ -311,11 +311,11 @@ mod tests {
     fn sync_is_reported_as_complete_only_at_the_target() {
         let now = Instant::now();
         for (height, has_arrived) in [(995, true), (500, false)] {
-            let mut telling = ProgressTracker::default();
-            telling.update(now, Height::new(0), Some(Height::new(1_000)));
+            let mut reporter = ProgressTracker::default();
+            reporter.update(now, Height::new(0), Some(Height::new(1_000)));
             let later = now + Duration::from_secs(3);
             let ProgressReport::SyncSummary(over) =
-                telling.update(later, Height::new(height), None)
+                reporter.update(later, Height::new(height), None)
             else {
                 panic!("it is over");
             };

@@ -1,43 +1,23 @@
-//! Roles of a cluster as processes of their own: `pyralog-node pyramid` and `pyralog-node obelisk`.
-//!
-//! Neither takes part in a network. Each has one directory, and joins its cluster at its first start.
+//! Roles of a node: [`network`], [`pyramid`] and [`obelisk`]. One process runs any of them together.
 
-mod args;
-mod obelisk;
-mod pyramid;
+pub(crate) mod network;
+pub(crate) mod obelisk;
+pub(crate) mod pyramid;
 
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use pyralog_core::exit::Exit;
-use pyralog_server::{
-    AccessError, ClusterMember, InvalidToken, JoinError, JoinRole, JoinToken, MemberDirError,
-    MemberError,
+use pyralog_io::exit::Exit;
+use pyralog_members::{
+    ClusterMember, InvalidToken, JoinError, JoinRole, JoinToken, MemberDirError,
 };
-use pyralog_telemetry::logs::Format;
-use tokio::net::TcpListener;
-use tokio::runtime::Builder;
-use zeroize::Zeroizing;
+use pyralog_signer::read_first_line;
 
-pub(crate) use self::args::{ObeliskArgs, PyramidArgs};
-pub(crate) use self::obelisk::run_obelisk;
-pub(crate) use self::pyramid::run_pyramid;
 use crate::args::Args;
 use crate::error::NodeError;
-use crate::file_limits::raise_limit;
-use crate::home::read_text;
-use crate::run::init_log;
-use crate::shutdown::Signals;
 
-/// Maximum size of a file with a token or a password.
-const SECRET_BYTES_MAX: usize = 4096;
-
-/// Error that prevents a Pyramid or Obelisk member from starting, or stops it. The operator must act.
+/// Error that prevents a Pyramid or Obelisk member from starting. The operator must act.
 #[derive(Debug, thiserror::Error)]
 pub enum RoleError {
-    /// The options are incomplete, or do not fit together.
-    #[error("{0}")]
-    Usage(&'static str),
     /// The directory is new, and the cluster is unknown.
     #[error(
         "{} belongs to no cluster yet; add --join ADDRESS and --token-file FILE, with a token from \
@@ -50,14 +30,12 @@ pub enum RoleError {
         /// Role of the member.
         role: JoinRole,
     },
-    /// The directory belongs to the other role.
-    #[error("{} is the directory of another role; start it with pyralog-node {role}", dir.display())]
-    OtherRole {
-        /// Directory of the member.
-        dir: PathBuf,
-        /// Its role.
-        role: JoinRole,
-    },
+    /// A database of its own cannot join a cluster.
+    #[error(
+        "{} has a database of its own, which joining would replace; join with a new --data-dir, and import a dump",
+        .0.display()
+    )]
+    HasDatabase(PathBuf),
     /// The member has joined with other addresses.
     #[error(
         "member {} has joined with --member {},{}; to change this, remove it with pyralog cluster remove, and join \
@@ -65,14 +43,6 @@ pub enum RoleError {
         .0.number, .0.client_address, .0.peer_address
     )]
     OtherAddresses(Box<ClusterMember>),
-    /// The configuration file is invalid.
-    #[error("{}: {source}", path.display())]
-    Config {
-        /// Path of the file.
-        path: PathBuf,
-        /// Cause.
-        source: Box<toml::de::Error>,
-    },
     /// The token file is invalid.
     #[error("{}: {source}", path.display())]
     Token {
@@ -81,32 +51,18 @@ pub enum RoleError {
         /// Cause.
         source: InvalidToken,
     },
-    /// An address cannot be used.
-    #[error("cannot listen on {address}: {source}; choose another address")]
-    Listen {
-        /// Address.
-        address: SocketAddr,
-        /// Cause.
-        source: std::io::Error,
-    },
     /// The cluster has not admitted the member.
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// The options for clients are invalid.
-    #[error(transparent)]
-    Access(#[from] AccessError),
     /// The directory of a Pyramid member is invalid.
     #[error(transparent)]
     Dir(#[from] MemberDirError),
-    /// A Pyramid member has failed.
-    #[error(transparent)]
-    Pyramid(#[from] MemberError),
     /// The directory of an Obelisk member cannot be opened.
     #[error("{}", describe_open_error(.0))]
     Obelisk(#[from] pyralog_obelisk::OpenError),
     /// An Obelisk member cannot issue ids.
     #[error(
-        "cannot issue ids: {0}; if the clock is right and the member was idle for long, add --accept-clock"
+        "cannot issue ids: {0}; if the clock is right and the member was idle for long, run pyralog-node data accept-clock DIR"
     )]
     Issue(pyralog_obelisk::IssueError),
 }
@@ -126,63 +82,25 @@ fn describe_open_error(error: &pyralog_obelisk::OpenError) -> String {
 impl RoleError {
     pub(crate) fn exit_code(&self) -> Exit {
         match self {
-            Self::Usage(_)
-            | Self::NotJoined { .. }
-            | Self::OtherRole { .. }
-            | Self::OtherAddresses(_) => Exit::Usage,
-            Self::Access(error) if error.is_usage() => Exit::Usage,
-            Self::Config { .. }
-            | Self::Token { .. }
-            | Self::Dir(_)
-            | Self::Pyramid(MemberError::Dir(_)) => Exit::Config,
+            Self::NotJoined { .. } | Self::HasDatabase(_) | Self::OtherAddresses(_) => Exit::Usage,
+            Self::Token { .. } | Self::Dir(_) => Exit::Config,
             Self::Obelisk(pyralog_obelisk::OpenError::InUse { .. }) => Exit::InUse,
-            Self::Pyramid(MemberError::Rows(error)) if error.is_in_use() => Exit::InUse,
-            Self::Listen { .. }
-            | Self::Issue(_)
-            | Self::Join(_)
-            | Self::Pyramid(MemberError::Listen { .. }) => Exit::Runtime,
-            Self::Access(_) | Self::Pyramid(_) | Self::Obelisk(_) => Exit::Io,
+            Self::Issue(_) | Self::Join(_) => Exit::Runtime,
+            Self::Obelisk(_) => Exit::Io,
         }
     }
 }
 
-/// Starts the log and a runtime, and runs a role on it.
-fn run_role(
-    args: &Args,
-    role: impl Future<Output = Result<(), NodeError>>,
-) -> Result<(), NodeError> {
-    let has_node_flags =
-        args.home.is_some() || !args.set.is_empty() || args.instance > 0 || args.with_unused_ports;
-    if has_node_flags || args.validator_key.is_some() {
-        let message = "--home, --set, --instance, --with-unused-ports and --validator-key are only for nodes of a network";
-        return Err(RoleError::Usage(message).into());
-    }
-    let _log = init_log(args, Format::Pretty, "info")?;
-    // With the usual soft limit of 1,024, clients could leave no descriptor for the next file of the Raft log.
-    raise_limit();
-    let runtime = Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(NodeError::io("start", "the runtime".as_ref()))?;
-    let ended = runtime.block_on(role);
-    // A hung session must not block process exit.
-    runtime.shutdown_background();
-    ended
-}
-
-/// Returns a future that completes when a signal asks the process to stop.
-fn stop_signal() -> Result<impl Future<Output = ()>, NodeError> {
-    let mut signals = Signals::new().map_err(NodeError::io("listen for", "signals".as_ref()))?;
-    Ok(async move {
-        signals.next_stop_signal().await;
-    })
-}
-
-async fn bind(address: SocketAddr) -> Result<TcpListener, RoleError> {
-    let listener = TcpListener::bind(address).await;
-    listener.map_err(|source| RoleError::Listen { address, source })
-}
-
-fn read_token(path: &Path) -> Result<JoinToken, NodeError> {
-    let token = Zeroizing::new(read_text(path, SECRET_BYTES_MAX)?).parse();
-    let path = path.to_owned();
-    Ok(token.map_err(|source| RoleError::Token { path, source })?)
+/// Returns the address and the token with which to join a cluster, if the command line has them.
+fn read_invitation(args: &Args) -> Result<Option<(&str, JoinToken)>, NodeError> {
+    let (Some(address), Some(path)) = (&args.join, &args.token_file) else {
+        return Ok(None);
+    };
+    let token = read_first_line(path)?
+        .parse()
+        .map_err(|source| RoleError::Token {
+            path: path.clone(),
+            source,
+        })?;
+    Ok(Some((address, token)))
 }

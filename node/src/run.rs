@@ -2,30 +2,35 @@
 
 use std::io::{IsTerminal, Write};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_config::{LoadedConfig, LogFormat, Settings};
 use pyralog_core::chain::{ValidatorKey, retire_guard};
 use pyralog_failover::ValidatorMember;
-use pyralog_primitives::Address;
+use pyralog_members::MemberDir;
 use pyralog_safety::guard::guard_path;
 use pyralog_telemetry::logs::{self, Format, LogControl};
+use pyralog_terminal::{Console, Exit};
 use tokio::runtime;
 use tokio::time::{sleep, timeout};
 
 use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
-use crate::database::{self, SqlThreads};
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, write_text};
-use crate::inputs::{ChainSpec, check_role, load_settings, validator_key, write_files};
-use crate::node::{ConsensusMode, Node, guard_home};
+use crate::inputs::{
+    ChainSpec, account_key, check_consensus, check_roles, load_settings, validator_key, write_files,
+};
+use crate::node::{Node, NodeSetup};
 use crate::progress::show_progress;
-use crate::roles;
-use crate::shutdown::{self, Signals, run_until_stopped};
+use crate::roles::network::{ConsensusMode, NetworkSetup, Signing, guard_home};
+use crate::roles::{RoleError, pyramid};
+use crate::shutdown::{self, Signals, Watchdog, run_until_stopped};
 use crate::ticker::log_chain_status;
+use crate::{data, light, sequencer};
 
 /// Interval at which a member of a validator's cluster checks that it can continue. Too low: CPU time. Too high: it
 /// stops late after it was removed.
@@ -38,159 +43,108 @@ const P2P_THREAD_COUNT: usize = 1;
 const FAILOVER_P2P_THREAD_COUNT: usize = 2;
 
 /// Executes the command line; returns when the node has stopped.
-pub fn run(args: &Args) -> Result<(), NodeError> {
+pub fn run(args: &Args, console: &Console) -> Result<Exit, NodeError> {
+    args.check_subcommand()?;
     match &args.command {
-        Some(Command::Pyramid(role)) => roles::run_pyramid(args, role),
-        Some(Command::Obelisk(role)) => roles::run_obelisk(args, role),
-        Some(Command::Config(_) | Command::Abci(_)) | None => run_node(args),
+        Some(Command::Data(data)) => return data::run(args, data, console),
+        Some(Command::Light(light)) => light::run(args, light, console)?,
+        Some(Command::Sequencer(sequencer)) => sequencer::run(args, sequencer, console)?,
+        Some(Command::Config(_) | Command::Abci(_)) | None => run_node(args)?,
     }
+    Ok(Exit::Ok)
 }
 
-/// Runs a node of a network, or shows its configuration.
-#[expect(
-    clippy::too_many_lines,
-    reason = "the order of the steps matters, and reads best in one place"
-)]
+/// Inputs of the role `network` that last as long as the process.
+struct Participant<'a> {
+    spec: ChainSpec,
+    key: Option<ValidatorKey>,
+    /// Set if `CometBFT` drives the ledger.
+    abci: Option<&'a AbciArgs>,
+}
+
+/// Runs a node, or shows its configuration.
 fn run_node(args: &Args) -> Result<(), NodeError> {
-    let mut network = ChainSpec::of(args)?;
-    let home = Home::of(args, network.genesis.chain_id())?;
+    let spec = ChainSpec::find(args)?;
+    let genesis = spec.as_ref().map(|spec| &spec.genesis);
+    let home = Home::of(args, genesis.map(pyralog_genesis::Genesis::chain_id))?;
+    let loaded = load_settings(args, &home)?;
+    let mut settings = loaded.settings().clone();
+    check_roles(args, &settings, spec.is_some())?;
     if let Some(Command::Config(ConfigCommand::Show { origin })) = &args.command {
-        print_config(&load_settings(args, &home)?, *origin);
+        print_config(&loaded, *origin);
         return Ok(());
     }
-    let loaded = load_settings(args, &home)?;
-    let has_app = abci::app_address(&loaded.settings().consensus)?.is_some();
-    check_role(args, &network.genesis, has_app)?;
-    let key = validator_key(args, &home, (&network.genesis, has_app))?;
-    network.account_key = crate::inputs::account_key(args, &home)?;
-    let abci = match &args.command {
-        Some(Command::Abci(_)) if args.signer.is_some() => {
-            return Err(AbciError::Unsupported(
-                "CometBFT cannot use pyralog-signer; remove --signer",
-            )
-            .into());
-        }
-        Some(Command::Abci(AbciArgs {
-            command: Some(AbciCommand::Init { dir }),
-            ..
-        })) => {
-            abci::init_home(
-                dir,
-                &network.genesis,
-                key.as_ref().and_then(ValidatorKey::local),
-            )?;
-            print_text(&format!(
-                "wrote {0}; next: cometbft init --home {0}\n",
-                dir.display()
-            ));
-            return Ok(());
-        }
-        Some(Command::Abci(_)) if has_app || args.validator_key.is_some() => {
-            let message = "CometBFT signs the votes and drives only the ledger; remove --validator-key and consensus.app";
-            return Err(AbciError::Unsupported(message).into());
-        }
-        Some(Command::Abci(abci)) => Some(abci),
-        _ => None,
-    };
-    write_files(&home, &network)?;
+    let roles = settings.node.roles;
+    let participant = spec
+        .clone()
+        .filter(|_| roles.network)
+        .map(|spec| Participant::new(args, &home, spec, &settings))
+        .transpose()?;
+    if let Some(Participant {
+        spec,
+        key,
+        abci:
+            Some(AbciArgs {
+                command: Some(AbciCommand::Init { dir }),
+                ..
+            }),
+    }) = &participant
+    {
+        abci::init_home(
+            dir,
+            &spec.genesis,
+            key.as_ref().and_then(ValidatorKey::local),
+        )?;
+        print_text(&format!(
+            "wrote {0}; next: cometbft init --home {0}\n",
+            dir.display()
+        ));
+        return Ok(());
+    }
+    // Before anything is written into a wrong directory.
+    MemberDir::find(&home.data).map_err(RoleError::Dir)?;
+    home.check_layout(args)?;
+    write_files(&home, spec.as_ref())?;
+    let _lock = home.lock()?;
     let log = start_log(args, &loaded)?;
-    let has_line = has_status_line(args, &loaded);
-    let may_move = |key| {
-        args.dev
-            && loaded
-                .origin(key)
-                .is_some_and(|origin| !origin.is_explicit())
-    };
-    let tries_next_ports = may_move("database.listen");
-    let may_move_console = may_move("console.listen");
-    let mut settings = loaded.into_settings();
     let files = apply_file_limits(&mut settings)?;
     // Dropped last, because the shutdown may hang until everything else is dropped.
     let mut watch =
         shutdown::start_watchdog().map_err(NodeError::io("start", "the watch".as_ref()))?;
-    let start = |builder: &mut runtime::Builder| {
-        let runtime = builder.enable_all().build();
-        runtime.map_err(NodeError::io("start", "the runtime".as_ref()))
-    };
     let p2p_thread_count = match args.failover {
         Some(_) => FAILOVER_P2P_THREAD_COUNT,
         None => P2P_THREAD_COUNT,
     };
-    let p2p_runtime = start(
+    let p2p_runtime = start_runtime(
         runtime::Builder::new_multi_thread()
             .worker_threads(p2p_thread_count)
             .thread_name("p2p"),
     )?;
-    let runtime = start(&mut runtime::Builder::new_multi_thread())?;
-    let has_database = settings.database.enabled;
-    let sql_runtime = has_database
-        .then(|| start(runtime::Builder::new_multi_thread().thread_name("sql")))
+    let runtime = start_runtime(&mut runtime::Builder::new_multi_thread())?;
+    let sql_runtime = roles
+        .pyramid
+        .then(|| start_runtime(runtime::Builder::new_multi_thread().thread_name("sql")))
         .transpose()?;
-    let sql_threads = sql_runtime.as_ref().map(|runtime| SqlThreads {
-        runtime: runtime.handle().clone(),
-        tries_next_ports,
-    });
+    let setup = NodeSetup {
+        args,
+        home: &home,
+        loaded: &loaded,
+        settings,
+        genesis,
+        files,
+        sql_runtime: sql_runtime.as_ref().map(|runtime| runtime.handle().clone()),
+    };
     let ended = runtime.block_on(async {
-        let signals = Signals::new();
-        let mut signals = signals.map_err(NodeError::io("listen for", "signals".as_ref()))?;
+        let signals = Signals::new().map_err(NodeError::io("listen for", "signals".as_ref()))?;
         let failover = join_cluster(args, p2p_runtime.handle()).await?;
-        let served = async {
-            loop {
-                let is_standby = failover.as_ref().is_some_and(|member| !member.leads());
-                let disks = match &failover {
-                    Some(member) if !is_standby => Some(member.take_over().await?),
-                    _ => None,
-                };
-                let signing_key = key.clone().filter(|_| !is_standby && abci.is_none());
-                let validator = signing_key.as_ref().map(|key| key.public_key().address());
-                let consensus = match abci {
-                    Some(abci) => tokio::select! {
-                        cometbft = abci::accept_cometbft(abci, &network.genesis, &home) => ConsensusMode::CometBft(Box::new(cometbft?)),
-                        _ = signals.next_stop_signal() => return Ok(()),
-                    },
-                    None => ConsensusMode::BuiltIn(Box::new((signing_key, disks))),
-                };
-                let runtimes = (p2p_runtime.handle(), sql_threads.clone());
-                let settings = (settings.clone(), files, may_move_console);
-                let node = Node::start(network.clone(), consensus, &home, settings, runtimes).await;
-                let mut node = node.map_err(|error| start_error(error, failover.is_some()))?;
-                publish_addresses(&home, &node)?;
-                print_text(&banner(&network, &home, &node, (validator, is_standby)));
-                if args.dev {
-                    print_text(&development_text());
-                }
-                let ticker = log_chain_status(
-                    std::sync::Arc::clone(&node.feed),
-                    node.pool.clone(),
-                    std::sync::Arc::clone(&node.syncing),
-                    node.stop.subscribe(),
-                );
-                node.tasks.spawn(ticker);
-                node.tasks.spawn(show_progress(
-                    std::sync::Arc::clone(&node.feed),
-                    std::sync::Arc::clone(&node.syncing),
-                    has_line.then(|| log.status_line()),
-                    node.stop.subscribe(),
-                ));
-                let guard = key.as_ref().map(|key| {
-                    let address = key.public_key().address();
-                    guard_path(guard_home(&network, &home), network.genesis.hash(), address)
-                });
-                let interrupted = async {
-                    match &failover {
-                        Some(member) => stand_by(member, is_standby, guard.as_deref()).await,
-                        None => std::future::pending().await,
-                    }
-                };
-                let on_hang_up = || reload_filter(args, &home, &log);
-                let events = (on_hang_up, interrupted);
-                match run_until_stopped(node, &mut signals, &mut watch, events).await? {
-                    Some(reason) => reason?,
-                    None => return Ok(()),
-                }
-            }
+        let process = Process {
+            setup,
+            participant,
+            failover: failover.as_ref(),
+            p2p_runtime: p2p_runtime.handle(),
+            log,
         };
-        let served = served.await;
+        let served = Box::pin(process.serve(signals, &mut watch)).await;
         if let Some(member) = failover {
             member.stop().await;
         }
@@ -201,6 +155,138 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         runtime.shutdown_background();
     }
     ended
+}
+
+pub(crate) fn start_runtime(builder: &mut runtime::Builder) -> Result<runtime::Runtime, NodeError> {
+    builder
+        .enable_all()
+        .build()
+        .map_err(NodeError::io("start", "the runtime".as_ref()))
+}
+
+impl<'a> Participant<'a> {
+    /// Checks the flags against the consensus, and unlocks the keys.
+    fn new(
+        args: &'a Args,
+        home: &Home,
+        mut spec: ChainSpec,
+        settings: &Settings,
+    ) -> Result<Self, NodeError> {
+        let has_app = abci::app_address(&settings.consensus)?.is_some();
+        check_consensus(args, &spec.genesis, has_app)?;
+        let key = validator_key(args, home, &spec.genesis, has_app)?;
+        spec.account_key = account_key(args, home)?;
+        let abci = match &args.command {
+            Some(Command::Abci(_)) if args.signer.is_some() => {
+                return Err(AbciError::Unsupported(
+                    "CometBFT cannot use pyralog-signer; remove --signer",
+                )
+                .into());
+            }
+            Some(Command::Abci(abci))
+                if abci.command.is_none() && (has_app || args.validator_key.is_some()) =>
+            {
+                let message = "CometBFT signs the votes and drives only the ledger; remove --validator-key and consensus.app";
+                return Err(AbciError::Unsupported(message).into());
+            }
+            Some(Command::Abci(abci)) => Some(abci),
+            _ => None,
+        };
+        Ok(Self { spec, key, abci })
+    }
+}
+
+/// Everything that outlasts a node, which starts again when its machine takes over a validator.
+struct Process<'a> {
+    setup: NodeSetup<'a>,
+    participant: Option<Participant<'a>>,
+    failover: Option<&'a ValidatorMember>,
+    p2p_runtime: &'a runtime::Handle,
+    log: LogControl,
+}
+
+impl Process<'_> {
+    /// Runs the node until a signal or an error stops it.
+    async fn serve(self, mut signals: Signals, watch: &mut Watchdog) -> Result<(), NodeError> {
+        let (args, home) = (self.setup.args, self.setup.home);
+        loop {
+            let is_standby = self.failover.is_some_and(|member| !member.leads());
+            let disks = match self.failover {
+                Some(member) if !is_standby => Some(member.take_over().await?),
+                _ => None,
+            };
+            let (mut network, mut validator, mut guard) = (None, None, None);
+            if let Some(Participant { spec, key, abci }) = &self.participant {
+                let address = key.as_ref().map(|key| key.public_key().address());
+                guard = address.map(|address| {
+                    guard_path(guard_home(spec, home), spec.genesis.hash(), address)
+                });
+                validator = address.filter(|_| !is_standby && abci.is_none());
+                let consensus = match abci {
+                    Some(abci) => tokio::select! {
+                        cometbft = abci::accept_cometbft(abci, &spec.genesis, home) => ConsensusMode::CometBft(Box::new(cometbft?)),
+                        _ = signals.next_stop_signal() => return Ok(()),
+                    },
+                    None => ConsensusMode::BuiltIn(Box::new(Signing {
+                        key: key.clone().filter(|_| !is_standby),
+                        disks,
+                    })),
+                };
+                network = Some(NetworkSetup {
+                    spec: spec.clone(),
+                    consensus,
+                    p2p_runtime: self.p2p_runtime,
+                });
+            }
+            let node = Node::start(&self.setup, network).await;
+            let mut node = node.map_err(|error| start_error(error, self.failover.is_some()))?;
+            publish_addresses(home, &node)?;
+            let spec = self
+                .participant
+                .as_ref()
+                .map(|participant| &participant.spec);
+            print_text(
+                &Banner {
+                    node: &node,
+                    home,
+                    spec,
+                    validator,
+                    is_standby,
+                }
+                .text(),
+            );
+            if let Some(network) = &node.network {
+                if args.dev {
+                    print_text(&development_text());
+                }
+                let (feed, syncing, tasks) = (&network.feed, &network.syncing, &mut node.tasks);
+                let line = has_status_line(args, self.setup.loaded).then(|| self.log.status_line());
+                tasks.running.spawn(log_chain_status(
+                    Arc::clone(feed),
+                    network.pool.clone(),
+                    Arc::clone(syncing),
+                    tasks.stop.subscribe(),
+                ));
+                tasks.running.spawn(show_progress(
+                    Arc::clone(feed),
+                    Arc::clone(syncing),
+                    line,
+                    tasks.stop.subscribe(),
+                ));
+            }
+            let interrupted = async {
+                match self.failover {
+                    Some(member) => stand_by(member, is_standby, guard.as_deref()).await,
+                    None => std::future::pending().await,
+                }
+            };
+            let on_hang_up = || reload_filter(args, home, &self.log);
+            match run_until_stopped(node, &mut signals, watch, on_hang_up, interrupted).await? {
+                Some(reason) => reason?,
+                None => return Ok(()),
+            }
+        }
+    }
 }
 
 /// Joins the cluster of a validator, if the arguments name one. The member runs on the threads for peers: on those
@@ -253,46 +339,28 @@ async fn stand_by(
 /// Writes the addresses of the node to the files that clients read.
 fn publish_addresses(home: &Home, node: &Node) -> Result<(), NodeError> {
     // Programs that wait for the banner read these files next.
-    write_text(&home.endpoint(), &format!("http://{}\n", node.rpc))?;
-    if let Some(address) = node.database {
-        let url = database::url(address);
-        write_text(&home.sql_endpoint(), &format!("{url}\n"))?;
+    if let Some(network) = &node.network {
+        write_text(&home.endpoint(), &format!("http://{}\n", network.rpc))?;
+    }
+    if let Some(database) = &node.database {
+        write_text(
+            &home.sql_endpoint(),
+            &format!("{}\n", pyramid::url(database.address)),
+        )?;
     }
     Ok(())
-}
-
-fn banner(
-    network: &ChainSpec,
-    home: &Home,
-    node: &Node,
-    (validator, is_standby): (Option<Address>, bool),
-) -> String {
-    let banner = Banner {
-        genesis: &network.genesis,
-        consensus: node.feed.head().rules.config.consensus.current.kind(),
-        miner: network.mining.map(|mining| mining.recipient),
-        genesis_file: &home.genesis(),
-        store: &home.store(),
-        config: &home.config(),
-        rpc: node.rpc,
-        metrics: node.metrics,
-        console: node.console,
-        database: node.database,
-        p2p: node.p2p,
-        validator,
-        is_standby,
-        is_under_cometbft: node.is_under_cometbft,
-        height: node.feed.head().height,
-    };
-    banner.text()
 }
 
 /// Raises the limit of open files, and lowers the number of connections if it is not
 /// enough.
 fn apply_file_limits(settings: &mut Settings) -> Result<FileLimits, NodeError> {
-    let wanted = settings.rpc.connection_count_max;
-    let database = settings.database.enabled;
-    let database = database.then(database::connection_count_max);
+    let roles = settings.node.roles;
+    let wanted = if roles.network {
+        settings.rpc.connection_count_max
+    } else {
+        0
+    };
+    let database = roles.pyramid.then(pyramid::connection_count_max);
     let files = FileLimits::allocate(wanted, database)?;
     let served = files.connection_count_max;
     if served < wanted {
@@ -315,7 +383,15 @@ fn print_text(text: &str) {
 
 fn print_config(loaded: &LoadedConfig, with_origin: bool) {
     let mut text = String::new();
-    for entry in loaded.entries() {
+    for mut entry in loaded.entries() {
+        if ["mirror.source", "multisite.peers"].contains(&entry.key) {
+            entry.value = entry
+                .value
+                .split(',')
+                .map(hide_password)
+                .collect::<Vec<_>>()
+                .join(",");
+        }
         let line = if with_origin {
             format!("{} = {}  # {}\n", entry.key, entry.value, entry.origin)
         } else {
@@ -324,6 +400,15 @@ fn print_config(loaded: &LoadedConfig, with_origin: bool) {
         text.push_str(&line);
     }
     print_text(&text);
+}
+
+/// Returns a URL of a database without its password.
+fn hide_password(text: &str) -> String {
+    match text.parse::<pyralog_client::ServerUrl>() {
+        Ok(url) if url.password.is_some() => format!("{url} (with a password)"),
+        Err(_) if !text.is_empty() => "(invalid URL)".to_owned(),
+        _ => text.to_owned(),
+    }
 }
 
 fn start_log(args: &Args, loaded: &LoadedConfig) -> Result<LogControl, NodeError> {

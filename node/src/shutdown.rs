@@ -5,14 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pyralog_core::chain::Halt;
-use pyralog_core::exit::Exit;
+use pyralog_io::exit::Exit;
+use pyralog_server::ServerError;
 use pyralog_store::Store;
+use pyralog_terminal::CommandError;
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 
 use crate::error::NodeError;
 use crate::node::Node;
+use crate::roles::network::Network;
 
 mod watchdog;
 
@@ -87,10 +90,15 @@ pub(crate) async fn run_until_stopped<T>(
     mut node: Node,
     signals: &mut Signals,
     watch: &mut Watchdog,
-    (on_hang_up, interrupted): (impl Fn(), impl Future<Output = T>),
+    on_hang_up: impl Fn(),
+    interrupted: impl Future<Output = T>,
 ) -> Result<Option<T>, NodeError> {
     let mut threads = JoinSet::new();
-    for (name, handle) in std::mem::take(&mut node.threads) {
+    for (name, handle) in node
+        .network
+        .iter_mut()
+        .flat_map(|network| std::mem::take(&mut network.threads))
+    {
         threads.spawn_blocking(move || -> ThreadResult {
             let panicked = |_| Err(Halt::Panic { thread: name });
             (name, handle.join().unwrap_or_else(panicked))
@@ -98,60 +106,91 @@ pub(crate) async fn run_until_stopped<T>(
     }
     let (mut first_halt, mut interruption) = (None, None);
     let mut interrupted = pin!(interrupted);
+    let mut database = JoinSet::new();
+    database.extend(node.database.take().map(|database| database.task));
+    let mut database_error = None;
     loop {
         tokio::select! {
             output = &mut interrupted => {
                 interruption = Some(output);
                 break;
             }
-            said = signals.next() => match said {
+            action = signals.next() => match action {
                 SignalAction::HangUp => on_hang_up(),
                 SignalAction::Stop(signal) => {
                     tracing::info!(signal, "stopping; a second signal stops at once");
                     break;
                 }
             },
+            // An operator has drained the member, or it has failed.
+            Some(ended) = database.join_next() => {
+                database_error = server_error(ended.flatten());
+                watch.on_halt(database_error.as_ref().map_or(Exit::Ok, CommandError::exit_code));
+                break;
+            }
             Some(ended) = threads.join_next() => {
                 first_halt = thread_error(ended);
                 if let Some(halt) = &first_halt {
                     tracing::error!("fatal error, stopping: {halt}");
                 }
-                watch.on_halt(first_halt.as_ref().map_or(Exit::Clean, Halt::exit_code));
+                watch.on_halt(first_halt.as_ref().map_or(Exit::Ok, Halt::exit_code));
                 break;
             }
         }
     }
     // If this takes too long, or after another signal, the watchdog ends the process.
-    let later_halt = shut_down(node, &mut threads, watch).await;
-    match first_halt.or(later_halt) {
-        None => Ok(interruption),
-        Some(halt) => Err(halt.into()),
-    }
+    node.tasks.stop.send_replace(true);
+    let stopped = async {
+        database
+            .join_next()
+            .await
+            .and_then(|ended| server_error(ended.flatten()))
+    };
+    let (later_halt, later_error) = shut_down(node, stopped, &mut threads, watch).await;
+    let error = first_halt
+        .map(NodeError::from)
+        .or(database_error)
+        .or(later_halt.map(NodeError::from))
+        .or(later_error);
+    error.map_or(Ok(interruption), Err)
+}
+
+/// Returns the error with which the database has ended.
+fn server_error(ended: Result<Result<(), ServerError>, JoinError>) -> Option<NodeError> {
+    ended.map_or(Some(Halt::Panic { thread: "sql" }.into()), |ended| {
+        ended.err().map(NodeError::from)
+    })
 }
 
 /// Stops each component, servers first, so that acknowledged data becomes durable and
 /// durable blocks are reported.
 async fn shut_down(
-    node: Node,
+    mut node: Node,
+    database: impl Future<Output = Option<NodeError>>,
     threads: &mut JoinSet<ThreadResult>,
     watch: &mut Watchdog,
-) -> Option<Halt> {
-    let Node {
-        stop,
+) -> (Option<Halt>, Option<NodeError>) {
+    let Some(Network {
         server,
-        mut tasks,
         store,
         feed,
         pool,
         swarm,
+        health,
         ..
-    } = node;
-    // There are no receivers if all tasks have ended.
-    let _ = stop.send(true);
+    }) = node.network
+    else {
+        let error = database.await;
+        while node.tasks.running.join_next().await.is_some() {}
+        tracing::info!("stopped");
+        return (None, error);
+    };
     let ways_in = async {
         server.stop().await;
-        while tasks.join_next().await.is_some() {}
-        drop((feed, pool));
+        let error = database.await;
+        while node.tasks.running.join_next().await.is_some() {}
+        drop((feed, pool, health));
+        error
     };
     // Concurrently, so that the watchdog learns of errors while slow clients delay the
     // servers.
@@ -165,11 +204,11 @@ async fn shut_down(
         }
         first
     };
-    let ((), halt) = tokio::join!(ways_in, work);
+    let (error, halt) = tokio::join!(ways_in, work);
     if let Some(swarm) = swarm {
         swarm.handle().close().await;
     }
-    halt.or(close_store(store))
+    (halt.or(close_store(store)), error)
 }
 
 fn close_store(store: Arc<Store>) -> Option<Halt> {
@@ -186,7 +225,7 @@ fn close_store(store: Arc<Store>) -> Option<Halt> {
 }
 
 /// Returns the error of a thread that ended unexpectedly.
-fn thread_error(ended: Result<ThreadResult, tokio::task::JoinError>) -> Option<Halt> {
+fn thread_error(ended: Result<ThreadResult, JoinError>) -> Option<Halt> {
     match ended {
         Ok((_, Ok(()))) => None,
         Ok((_, Err(halt))) => Some(halt),

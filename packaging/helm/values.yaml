@@ -14,7 +14,7 @@ settings: {}
 # URL of a node that serves snapshots. A new pod then starts from one, instead of syncing all blocks.
 snapshot:
   node: ""
-  # Further arguments of `pyralog snapshot restore`, such as --checkpoint=HEIGHT:ID.
+  # Further arguments of `pyralog-node data state-sync`, such as --checkpoint=HEIGHT:ID.
   args: []
 
 storage:

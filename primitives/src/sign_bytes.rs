@@ -64,7 +64,7 @@ impl Purpose {
             Self::Registration => b"pyralog validator registration v1\0",
             Self::NodeOfValidator => b"pyralog node of validator v1\0",
             Self::TreeHead => b"pyralog tree head v1\0",
-            Self::RollupTransaction => b"pyralog rollup transaction v1\0",
+            Self::RollupTransaction => b"pyralog zk rollup transaction v1\0",
             Self::Text => b"pyralog text v1\0",
         }
     }

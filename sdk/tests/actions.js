@@ -117,7 +117,20 @@ async function createShieldAction(node, account) {
     return forward(node.url, call);
   });
   const name = `dev-${account}`;
-  await node.cli(["--node", url, "shielded", "shield", name, "1", "--from", name, "--dry-run", "--valid-for", "900"]);
+  await node.cli([
+    "--node",
+    url,
+    "zk",
+    "shielded",
+    "shield",
+    name,
+    "1",
+    "--from",
+    name,
+    "--dry-run",
+    "--valid-for",
+    "900",
+  ]);
   server.close();
   return sdk.TransactionBody.decode(sdk.fromHex(body)).actions[0];
 }

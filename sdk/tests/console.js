@@ -21,7 +21,7 @@ const { height, receipt } = await apply(node.client, key, { transfer: { to: addr
 const sql = (text) => node.cli(["sql", "-c", text]);
 await sql("CREATE TABLE orders (id int PRIMARY KEY, customer text, amount numeric)");
 await sql("INSERT INTO orders VALUES (1, '<img src=x onerror=alert(1)>', 12345678901234567890.10)");
-await node.cli(["prove", "orders", "1", "-o", "order.proof", "--columns", "id,amount"]);
+await node.cli(["prove", "row", "orders", "1", "-o", "order.proof", "--columns", "id,amount"]);
 
 const browser = await launchBrowser();
 const problems = [];

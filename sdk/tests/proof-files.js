@@ -80,12 +80,12 @@ export async function rowProofs(node) {
   const texts = COLUMNS.map(([, text]) => text).join("|");
   const hidden = (count) => "|(hidden)".repeat(count);
   const [current, history] = [
-    await write("current", "prove", "people", "1", "--columns", "id,born,cents", "--current"),
-    await write("history", "prove", "people", "1", "--history", "--current"),
+    await write("current", "prove", "row", "people", "1", "--columns", "id,born,cents", "--current"),
+    await write("history", "prove", "row", "people", "1", "--history", "--current"),
   ];
   const [date, bigint] = await Promise.all([
-    write("date", "proof", "range", "current", "born", "--max", "2008-12-26"),
-    write("bigint", "proof", "range", "current", "cents", "--min=-1000", "--max", "0"),
+    write("date", "prove", "range", "current", "born", "--max", "2008-12-26"),
+    write("bigint", "prove", "range", "current", "cents", "--min=-1000", "--max", "0"),
   ]);
   const files = [
     valid("current row", "fixed", current, `update 1${hidden(1)}|1990-05-17|-250${hidden(7)}; latest`),

@@ -38,7 +38,7 @@ class AppNode(Node):
         self.peer = self.network.wait("the node knows its address", lambda: self.rpc("peers")["address"])
         for other in peers:
             if other is not self:
-                self.cli(f"peers add {other.peer}")
+                self.cli(f"node peers add {other.peer}")
 
     def app_info(self):
         """Returns the height and the app hash, from the application itself."""

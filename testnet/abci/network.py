@@ -86,17 +86,17 @@ class Network:
     def create_genesis(self, validators, *options, **parameters):
         """Writes net.toml. The account dev-N operates validator N."""
         cli = validators[0].cli
-        cli(f"genesis new --chain-id {CHAIN} net.toml", *options)
+        cli(f"network genesis new --chain-id {CHAIN} net.toml", *options)
         for node in validators:
             operator = ["--operator", f"dev-{node.index}"] if "--membership" in options else []
             node.cli(
-                f"genesis gentx {node.name}.json --chain-id {CHAIN} --key validator --name {node.name}"
+                f"network genesis gentx {node.name}.json --chain-id {CHAIN} --key validator --name {node.name}"
                 f" --stake {STAKE} --password-file password",
                 *operator,
             )
-            cli(f"genesis collect net.toml {node.name}.json")
+            cli(f"network genesis collect net.toml {node.name}.json")
         for account in range(VALIDATOR_COUNT + 1):
-            cli(f"genesis add-account net.toml dev-{account} 1000000")
+            cli(f"network genesis add-account net.toml dev-{account} 1000000")
         document = (self.dir / "net.toml").read_text()
         for name, value in parameters.items():
             document, count = re.subn(f"(?m)^# {name} = .*", f"{name} = {json.dumps(value)}", document)

@@ -127,7 +127,7 @@ impl Net {
         Ok(self.record.nodes[self.find(node)?].url())
     }
 
-    /// Returns the address of the SQL server of a node, which listens if `database.enabled` is set.
+    /// Returns the address of the SQL server of a node, which listens if it has the role `pyramid`.
     pub fn sql_address(&self, node: &str) -> Result<std::net::SocketAddr, NetError> {
         Ok(addresses::socket(
             self.record.nodes[self.find(node)?].ip,

@@ -117,7 +117,7 @@ The network runs until you stop it with `down`. Its directory is {directory}
 
 Try:
   export PYRALOG_NODE={url}
-  pyralog status
+  pyralog node status
   pyralog tx transfer dev-1 5 --from dev-0 --wait
   pyralog-testnet status{flag} --watch
   pyralog-testnet kill{flag} {first}

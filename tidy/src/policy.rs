@@ -37,10 +37,14 @@ pub(crate) enum Component {
     Sql,
     Chain,
     Api,
-    /// Service that anchors a database on a chain, with or without a node in the same process.
-    Anchor,
-    /// Store of the chain, which the command line restores from snapshots.
+    /// Directories, keys and administration of the members of a cluster.
+    Members,
+    /// Library for Rust applications.
+    Sdk,
+    /// Store of the chain.
     Store,
+    /// Entry point that starts a database; only the node may use it.
+    Server,
     /// Configuration of the node, which the command line uses too.
     Config,
     Node,
@@ -57,18 +61,18 @@ pub(crate) enum Component {
 }
 
 use Component::{
-    Anchor, Api, Chain, Cli, Cluster, Config, Consensus, Engine, Fuzz, Genesis, Io, Keys, Kv, Node,
-    P2p, Primitives, Records, Safety, Seeds, Signer, Sim, Sql, Store, Terminal, TestSupport,
-    Testnet, Tidy, Tree, Types, Zk,
+    Api, Chain, Cli, Cluster, Config, Consensus, Engine, Fuzz, Genesis, Io, Keys, Kv, Members,
+    Node, P2p, Primitives, Records, Safety, Sdk, Seeds, Server, Signer, Sim, Sql, Store, Terminal,
+    TestSupport, Testnet, Tidy, Tree, Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Chain, Safety, Io, Signer, Terminal, Cluster, Records, Types, Sql,
-    Api, Anchor, Config, Kv, Store, Zk, Cli,
+    Api, Sdk, Members, Config, Zk,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Io, Signer, Terminal, P2p, Cluster,
-    Tree, Records, Types, Sql, Chain, Api, Anchor, Config, Kv, Store, Node,
+    Tree, Records, Types, Sql, Chain, Api, Sdk, Members, Config, Kv, Store, Server, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -90,6 +94,8 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Sql,
     Chain,
     Api,
+    Sdk,
+    Members,
     Config,
     Kv,
     Store,
@@ -140,7 +146,14 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         &[Primitives, Io, Kv, Records, Types, Cluster],
     ),
     ("cluster/catalog", Sql, &[Types, Sql]),
-    ("cluster/raft", Cluster, &[Primitives, Io, Kv]),
+    ("cluster/members", Members, &[Primitives, Io]),
+    ("cluster/client", Cluster, &[Io, Records]),
+    (
+        "cluster/server",
+        Server,
+        &[Primitives, Io, Kv, Members, Cluster],
+    ),
+    ("cluster/raft", Cluster, &[Primitives, Io, Kv, Members]),
     (
         "cluster/*",
         Cluster,
@@ -159,19 +172,25 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
         Chain,
         &[Primitives, Genesis, Zk, Tree, Chain],
     ),
-    ("node/api", Api, &[Primitives, Genesis, Zk, Chain]),
-    ("node/config", Config, &[Primitives, Genesis]),
+    ("node/api", Api, &[Primitives, Io, Genesis, Zk, Chain]),
     (
-        "node/anchor",
-        Anchor,
-        &[Primitives, Genesis, Kv, Cluster, Records, Chain, Api],
+        "sdk/rust",
+        Sdk,
+        &[
+            Primitives, Keys, Io, Genesis, Zk, Chain, Api, Records, Cluster,
+        ],
     ),
+    ("node/config", Config, &[Primitives, Genesis]),
     (
         "node/signer",
         Signer,
         &[Primitives, Keys, Io, Genesis, Consensus, Safety, Config],
     ),
-    ("node/terminal", Terminal, &[Io, Genesis]),
+    (
+        "node/terminal",
+        Terminal,
+        &[Primitives, Io, Genesis, Chain, Sdk],
+    ),
     ("node", Node, NODE_DEPENDENCIES),
     ("node/*", Node, NODE_DEPENDENCIES),
     ("cli", Cli, CLI_DEPENDENCIES),
@@ -294,6 +313,16 @@ mod tests {
     fn only_testnet_crates_may_use_testnet() {
         for (folder, part, may_use) in POLICIES {
             assert_eq!(may_use.contains(&Testnet), *part == Testnet, "{folder}");
+        }
+    }
+
+    #[test]
+    fn only_the_node_may_start_a_database() {
+        for (folder, part, may_use) in POLICIES {
+            assert!(
+                !may_use.contains(&Server) || matches!(part, Node | Fuzz),
+                "{folder}"
+            );
         }
     }
 

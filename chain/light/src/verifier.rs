@@ -82,7 +82,7 @@ pub struct Options {
 pub enum VerifyError {
     /// The network uses proof of work.
     #[error(
-        "a light client follows validators, and proof of work has none; run a full node, or verify single proofs with `pyralog light verify`"
+        "a light client follows validators, and proof of work has none; run a full node, or verify single proofs with `pyralog verify`"
     )]
     NoValidators,
     /// The certificate has attestations, which the options do not allow.

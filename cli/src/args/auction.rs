@@ -1,4 +1,4 @@
-//! `pyralog auction …`
+//! `pyralog zk auction …`
 
 use clap::{Args, Subcommand};
 use pyralog_genesis::parse_period;
@@ -12,7 +12,7 @@ pub(crate) enum AuctionCommand {
     /// Open a first-price auction, with the sender as its seller
     #[command(after_help = "\
 Examples:
-  pyralog auction open lot-1 --reserve 10 --collateral 100 \\
+  pyralog zk auction open lot-1 --reserve 10 --collateral 100 \\
     --bidding-period 1d --reveal-period 1d --from alice --wait")]
     Open {
         /// Name of the auction
@@ -40,7 +40,7 @@ Examples:
 Remember the amount: `reveal` needs it, and nothing stores it.
 
 Examples:
-  pyralog auction bid lot-1 42 --collateral 100 --from bob --wait")]
+  pyralog zk auction bid lot-1 42 --collateral 100 --from bob --wait")]
     Bid {
         #[command(flatten)]
         bid: BidArgs,
@@ -54,12 +54,12 @@ After the reveal period, you recover the collateral only if a revealed bid is at
 least as high as yours.
 
 Examples:
-  pyralog auction reveal lot-1 42 --from bob --wait")]
+  pyralog zk auction reveal lot-1 42 --from bob --wait")]
     Reveal(BidArgs),
     /// Pay the seller and refund the winner, after the reveal period
     #[command(after_help = "\
 Examples:
-  pyralog auction settle lot-1 --from alice --wait")]
+  pyralog zk auction settle lot-1 --from alice --wait")]
     Settle {
         /// Name of the auction
         auction: Name,
@@ -69,7 +69,7 @@ Examples:
     /// Show the terms and the state of an auction
     #[command(after_help = "\
 Examples:
-  pyralog auction show lot-1")]
+  pyralog zk auction show lot-1")]
     Show {
         /// Name of the auction
         auction: Name,

@@ -1,4 +1,4 @@
-//! `pyralog changes`
+//! `pyralog db changes`
 
 use std::path::PathBuf;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use pyralog_server::parse_member_addresses;
+use pyralog_members::MemberAddresses;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -11,7 +11,7 @@ pub(crate) enum ClusterCommand {
     #[command(after_help = "\
 A cluster replicates a database, or the signing state of a validator, on several
 machines. With three members, any one may fail. Copy each directory to its
-machine, and start `pyralog-node pyramid` with it. Clients can connect to any
+machine, and start `pyralog-node --role pyramid` with it. Clients can connect to any
 member.
 
 Each directory contains the secret key of its member.
@@ -21,7 +21,7 @@ Examples:
     --member 10.0.0.1:5432,10.0.0.1:9092 \\
     --member 10.0.0.2:5432,10.0.0.2:9092 \\
     --member 10.0.0.3:5432,10.0.0.3:9092
-  pyralog-node pyramid ./cluster/member-1")]
+  pyralog-node --role pyramid --data-dir ./cluster/member-1")]
     Create(CreateCluster),
     /// Show the members of a running cluster
     #[command(after_help = "\
@@ -68,7 +68,7 @@ cluster.
 
 Examples:
   (umask 077; pyralog cluster token ./cluster/member-1 pyramid > pyramid.token)
-  pyralog-node pyramid ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
+  pyralog-node --role pyramid --data-dir ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
     --member 10.0.0.2:5432,10.0.0.2:9092")]
     Token(CreateToken),
     /// Revoke all join tokens
@@ -128,12 +128,8 @@ pub(crate) struct AddMember {
     /// New directory for the new member
     pub(crate) new_dir: PathBuf,
     /// Its address for clients, and that for other members
-    #[arg(
-        long,
-        value_name = "HOST:PORT,HOST:PORT",
-        value_parser = parse_member_addresses
-    )]
-    pub(crate) member: (String, String),
+    #[arg(long, value_name = "HOST:PORT,HOST:PORT")]
+    pub(crate) member: MemberAddresses,
 }
 
 #[derive(Debug, Args)]
@@ -157,11 +153,6 @@ pub(crate) struct CreateCluster {
     /// New directory for the directories of the members
     pub(crate) dir: PathBuf,
     /// Address of a member for clients, and that for other members; repeat the option for each
-    #[arg(
-        long = "member",
-        value_name = "HOST:PORT,HOST:PORT",
-        value_parser = parse_member_addresses,
-        required = true
-    )]
-    pub(crate) members: Vec<(String, String)>,
+    #[arg(long = "member", value_name = "HOST:PORT,HOST:PORT", required = true)]
+    pub(crate) members: Vec<MemberAddresses>,
 }

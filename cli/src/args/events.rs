@@ -1,11 +1,10 @@
-//! `pyralog events`, `pyralog wait-api`
+//! `pyralog query events`, `pyralog node wait`
 
 use clap::Args;
 use pyralog_api::Cursor;
 use pyralog_primitives::action::Name;
 
 use crate::account_ref::AccountRef;
-use crate::timeout::Timeout;
 
 #[derive(Debug, Args)]
 pub(crate) struct FollowEvents {
@@ -23,11 +22,4 @@ pub(crate) struct FollowEvents {
     /// Stop after N events [default: no limit]
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct WaitApi {
-    /// Maximum time to wait, such as 500ms, 30s or 5m
-    #[arg(long, default_value = "60s", value_name = "TIME")]
-    pub(crate) timeout: Timeout,
 }

@@ -1,4 +1,4 @@
-//! `pyralog evidence …`
+//! `pyralog validator evidence …`
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ pub(crate) enum EvidenceCommand {
     /// Save evidence of double-signing from a block
     #[command(after_help = "\
 Examples:
-  pyralog evidence save 1042 case.json")]
+  pyralog validator evidence save 1042 case.json")]
     Save {
         /// Height of the block that includes the evidence
         height: Height,
@@ -28,7 +28,7 @@ Verifies that the key in the file has signed two conflicting messages for the
 network. Exits with 1 if it has not.
 
 Examples:
-  pyralog evidence verify case.json --genesis net.toml")]
+  pyralog validator evidence verify case.json --genesis net.toml")]
     Verify {
         /// Evidence file, - for standard input
         file: PathBuf,
@@ -41,7 +41,7 @@ Examples:
 With staking, the validator is slashed too, and the sender gets a part of that.
 
 Examples:
-  pyralog evidence report case.json --from alice --wait")]
+  pyralog validator evidence report case.json --from alice --wait")]
     Report {
         /// Evidence file
         file: PathBuf,

@@ -1,4 +1,4 @@
-//! `pyralog genesis …`
+//! `pyralog network genesis …`
 
 use std::path::PathBuf;
 
@@ -15,15 +15,15 @@ pub(crate) enum GenesisCommand {
     /// Create a genesis document, with every default as a comment
     #[command(after_help = "\
 Examples:
-  pyralog genesis new --chain-id my-net net.toml
-  pyralog genesis new --chain-id my-net --membership stake net.toml
-  pyralog genesis new --chain-id dev-local --consensus solo | less")]
+  pyralog network genesis new --chain-id my-net net.toml
+  pyralog network genesis new --chain-id my-net --membership stake net.toml
+  pyralog network genesis new --chain-id dev-local --consensus solo | less")]
     New(NewGenesis),
     /// Validate a genesis document and list all its errors
     #[command(after_help = "\
 Examples:
-  pyralog genesis validate net.toml
-  pyralog genesis validate --output json - < net.toml")]
+  pyralog network genesis validate net.toml
+  pyralog network genesis validate --output json - < net.toml")]
     Validate(ReadGenesis),
     /// Print the genesis hash, which identifies the network
     #[command(after_help = "\
@@ -31,13 +31,13 @@ All participants must get the same hash. Comments, order and bootstrap peers do
 not change it.
 
 Examples:
-  pyralog genesis hash net.toml")]
+  pyralog network genesis hash net.toml")]
     Hash(ReadGenesis),
     /// Add an account with an initial balance
     #[command(after_help = "\
 Examples:
-  pyralog genesis add-account net.toml alice 5
-  pyralog genesis add-account net.toml pyr1… 0.25")]
+  pyralog network genesis add-account net.toml alice 5
+  pyralog network genesis add-account net.toml pyr1… 0.25")]
     AddAccount(AddAccount),
     /// Add a validator to the initial validator set
     #[command(after_help = "\
@@ -46,8 +46,8 @@ creates the proof of possession. With --public-key and --possession, pass a
 proof that `pyralog keys possession` created on another machine.
 
 Examples:
-  pyralog genesis add-validator net.toml --name Alice --key alice --stake 1000
-  pyralog genesis add-validator net.toml --name Bob --stake 1000 \\
+  pyralog network genesis add-validator net.toml --name Alice --key alice --stake 1000
+  pyralog network genesis add-validator net.toml --name Bob --stake 1000 \\
       --public-key … --possession …")]
     AddValidator(AddValidator),
     /// Write the entry of your validator, for whoever assembles the genesis document
@@ -56,13 +56,13 @@ The file contains no secret. Check your entry in the final document before you
 start a node from it.
 
 Examples:
-  pyralog genesis gentx bob.json --chain-id my-net --key validator --name Bob \\
+  pyralog network genesis gentx bob.json --chain-id my-net --key validator --name Bob \\
       --stake 1000 --operator operator")]
     Gentx(WriteGentx),
-    /// Add the validators of files from `pyralog genesis gentx`
+    /// Add the validators of files from `pyralog network genesis gentx`
     #[command(after_help = "\
 Examples:
-  pyralog genesis collect net.toml alice.json bob.json")]
+  pyralog network genesis collect net.toml alice.json bob.json")]
     Collect {
         /// Genesis document
         file: PathBuf,
@@ -75,8 +75,8 @@ Examples:
 Bootstrap peers do not change the genesis hash: add them at any time.
 
 Examples:
-  pyralog genesis add-peer net.toml                    # the node on this machine
-  pyralog genesis add-peer net.toml KEY@203.0.113.7:26656")]
+  pyralog network genesis add-peer net.toml                    # the node on this machine
+  pyralog network genesis add-peer net.toml KEY@203.0.113.7:26656")]
     AddPeer(AddBootstrapPeer),
     /// Download the genesis document of a running node
     #[command(after_help = "\
@@ -84,8 +84,8 @@ The hash identifies the network. Compare it with a hash from a source that you
 trust: a node can send any document.
 
 Examples:
-  pyralog genesis fetch net.toml
-  pyralog genesis fetch --node http://198.51.100.7:26657 | less")]
+  pyralog network genesis fetch net.toml
+  pyralog network genesis fetch --node http://198.51.100.7:26657 | less")]
     Fetch(FetchGenesis),
 }
 

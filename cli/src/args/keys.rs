@@ -38,7 +38,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   pyralog keys show alice
-  pyralog genesis add-account net.toml \"$(pyralog keys show alice --address)\" 5")]
+  pyralog network genesis add-account net.toml \"$(pyralog keys show alice --address)\" 5")]
     Show(ShowKey),
     /// Print the encrypted file of a key, for a backup or another machine
     #[command(after_help = "\
@@ -67,7 +67,7 @@ Examples:
 Run this on the machine that has the key, and pass both values to the author of
 the genesis document:
   pyralog keys possession alice --chain-id my-net
-  pyralog genesis add-validator net.toml --name Alice --stake 1000 \\
+  pyralog network genesis add-validator net.toml --name Alice --stake 1000 \\
       --public-key … --possession …")]
     Possession(ProvePossession),
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use pyralog_genesis::{ChainId, ValidatorName};
 
-use super::PasswordSource;
+use super::{GenesisCommand, PasswordSource};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NetworkCommand {
@@ -25,6 +25,20 @@ Example:
     /// Report which members are missing, what still works, and what to do
     #[command(after_help = "Exits with 1 if a member is missing.")]
     Doctor,
+    /// Create and validate genesis documents
+    #[command(subcommand)]
+    Genesis(GenesisCommand),
+    /// Explain a network's fault tolerance, finality and cost
+    #[command(after_help = "\
+Describes the consensus and the validators of genesis. Governance may have
+changed both since: `pyralog node status` shows the consensus in force.
+
+Examples:
+  pyralog network explain net.toml")]
+    Explain {
+        /// Genesis document
+        genesis: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]

@@ -1,4 +1,4 @@
-//! `pyralog peers …`
+//! `pyralog node peers …`
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ Needs the admin token, which the node writes to its home directory at each
 start.
 
 Examples:
-  pyralog peers ban 5f0c… --hours 48 --reason \"sends invalid blocks\"")]
+  pyralog node peers ban 5f0c… --hours 48 --reason \"sends invalid blocks\"")]
     Ban(BanPeer),
     /// Lift a ban
     Unban(UnbanPeer),
@@ -25,7 +25,7 @@ Needs the admin token, which the node writes to its home directory at each
 start. A node prints its address at startup, after `peer`.
 
 Examples:
-  pyralog peers add 5f0c…@203.0.113.7:26656")]
+  pyralog node peers add 5f0c…@203.0.113.7:26656")]
     Add(AddPeer),
 }
 
@@ -40,12 +40,12 @@ pub(crate) struct AdminTokenSource {
 
 #[derive(Debug, Args)]
 pub(crate) struct BanPeer {
-    /// Public key of the peer, as shown by `pyralog peers list`
+    /// Public key of the peer, as shown by `pyralog node peers list`
     pub(crate) peer: PublicKey,
     /// Duration of the ban in hours
     #[arg(long, default_value_t = 24, value_parser = clap::value_parser!(u64).range(1..=8_760))]
     pub(crate) hours: u64,
-    /// Reason, shown by `pyralog peers list`
+    /// Reason, shown by `pyralog node peers list`
     #[arg(long, default_value = "banned by the operator")]
     pub(crate) reason: String,
     #[command(flatten)]

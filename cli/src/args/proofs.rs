@@ -1,4 +1,4 @@
-//! `pyralog proof …` and `pyralog light …`
+//! `pyralog prove …`, `pyralog verify` and `pyralog light …`
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -9,25 +9,28 @@ use pyralog_light::witness::{LogKey, WitnessKey};
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{Hash, LeafIndex, TransactionId};
 
-use super::{ProvingKeySource, SendOptions, ServeLight, SyncOptions, TrustOptions};
+use super::{ProvingKeySource, SendOptions};
 use crate::account_ref::AccountRef;
 use crate::describe::EntryKey;
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
+use pyralog_terminal::trust::{SyncOptions, TrustOptions};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum ProofCommand {
-    /// Download a proof and write it to a file
-    #[command(
-        subcommand,
-        after_help = "\
-The file can be verified offline, with the genesis document.
+pub(crate) enum ProveCommand {
+    /// Prove a row of the SQL database
+    #[command(after_help = "\
+The file shows the row to anyone who has the genesis document of the network. If
+the chain has not committed to the row yet, the command waits for it.
 
 Examples:
-  pyralog proof save account alice alice.proof
-  pyralog proof save receipt 5f0c…9a receipt.proof
-  pyralog light verify alice.proof --genesis net.toml"
-    )]
-    Save(ProofSubject),
+  pyralog prove row accounts 1 -o ada.proof
+  pyralog prove row accounts 1 -o ada.proof --columns id,balance
+  pyralog prove row accounts 1 -o ada.proof --history
+  pyralog prove row freight.handovers box-7 -o box-7.proof --disclose price
+  pyralog verify ada.proof --genesis net.toml")]
+    Row(super::ProveRow),
+    #[command(flatten)]
+    Chain(ProofSubject),
     /// Hide a column in the proof of a row, and prove only that it is within bounds
     #[command(after_help = "\
 The column must be shown in the proof, and have the type integer, bigint, date,
@@ -35,20 +38,20 @@ timestamp or timestamptz. A bound without a time zone is in UTC. Other columns
 stay as they are. The command needs no node.
 
 Examples:
-  pyralog proof range ada.proof balance --min 100 -o rich.proof
-  pyralog proof range ada.proof born --max 2008-12-26 -o adult.proof
-  pyralog light verify adult.proof --genesis net.toml")]
+  pyralog prove range ada.proof balance --min 100 -o rich.proof
+  pyralog prove range ada.proof born --max 2008-12-26 -o adult.proof
+  pyralog verify adult.proof --genesis net.toml")]
     Range(ProveRange),
     /// Get a timestamp of a proof from an outside authority
     #[command(after_help = "\
 Whoever controls the validators can rewrite the chain's history. A timestamp
 shows that the blocks of the proof existed at a certain time, also if you do not
 trust the validators. The authority (RFC 3161) receives only a hash. `pyralog
-light verify --timestamp` verifies the timestamp offline.
+verify --timestamp` verifies the timestamp offline.
 
 Examples:
-  pyralog proof timestamp ada.proof --authority http://timestamp.digicert.com
-  pyralog proof timestamp ada.proof --request ada.tsq")]
+  pyralog prove timestamp ada.proof --authority http://timestamp.digicert.com
+  pyralog prove timestamp ada.proof --request ada.tsq")]
     Timestamp(TimestampProof),
     /// Log a proof where outside witnesses see it
     #[command(after_help = "\
@@ -56,10 +59,10 @@ Whoever controls the validators can rewrite the chain's history. Witnesses (C2SP
 remember it: they cosign a log of block hashes only if it still has all earlier
 entries. The command creates the log in DIR at its first use, and prints its key,
 which the operators of the witnesses must add. They receive only hashes. `pyralog
-light verify --tlog-proof` verifies the result offline.
+verify --tlog-proof` verifies the result offline.
 
 Examples:
-  pyralog proof witness ada.proof --log headers --witness https://example.com")]
+  pyralog prove witness ada.proof --log headers --witness https://example.com")]
     Witness(WitnessProof),
 }
 
@@ -206,7 +209,8 @@ pub(crate) enum ProofSubject {
 /// Destination of a proof.
 #[derive(Debug, Args)]
 pub(crate) struct ProofTarget {
-    /// Output file, - for standard output
+    /// Proof file to write, - for standard output
+    #[arg(short = 'o', long = "out", value_name = "FILE")]
     pub(crate) file: PathBuf,
     /// Replace FILE if it exists
     #[arg(long)]
@@ -218,7 +222,7 @@ pub(crate) struct ProofTarget {
 
 #[derive(Debug, Args)]
 pub(crate) struct ProveRange {
-    /// Proof of one version of a row, from `pyralog prove`
+    /// Proof of one version of a row, from `pyralog prove row`
     pub(crate) proof: PathBuf,
     /// Column to hide
     pub(crate) column: String,
@@ -257,24 +261,14 @@ Examples:
   pyralog light sync --genesis net.toml --node https://rpc.example.com \\
     --witness https://rpc.example.org
   pyralog light sync --genesis net.toml --checkpoint 81234:5f0c…9a")]
-    Sync(SyncOptions),
-    /// Run a local proxy that verifies all that it returns
-    #[command(after_help = "\
-The proxy refuses the methods whose results cannot be proved. With --database,
-the tables of that database are in the schema `verified`, where a query can look
-up rows by their primary key.
-
-Examples:
-  pyralog light serve --genesis net.toml --node https://rpc.example.com
-  pyralog query account alice --node http://127.0.0.1:26680")]
-    Serve(Box<ServeLight>),
+    Sync(LightArgs<SyncOptions>),
     /// Print the trust anchor that the client libraries start from
     #[command(after_help = "\
 Without --checkpoint, the command needs no node.
 
 Examples:
   pyralog light trust-anchor --genesis net.toml > anchor.json")]
-    TrustAnchor(TrustOptions),
+    TrustAnchor(LightArgs<TrustOptions>),
     /// Report the evidence of an attack that the light client has detected
     #[command(after_help = "\
 The command sends the evidence that the chain of the node accepts. Run it for
@@ -288,21 +282,6 @@ Examples:
         #[command(flatten)]
         sending: SendOptions,
     },
-    /// Verify a proof file and print what it proves
-    #[command(after_help = "\
-The command sends no requests to any node. Get the genesis document from a
-source that you trust, or compare its hash (`pyralog genesis hash`) with one
-that you trust. The command trusts only the validators of the genesis document.
-
-Examples:
-  pyralog light verify alice.proof --genesis net.toml
-  pyralog light verify note.proof --genesis net.toml --document note.txt
-  pyralog light verify ada.proof --genesis net.toml \\
-    --timestamp ada.proof.tsr --authority-certificate authority.pem
-  pyralog light verify ada.proof --genesis net.toml \\
-    --tlog-proof ada.proof.tlog-proof --log-key VKEY --witness-key VKEY
-  pyralog light verify - --genesis net.toml --output json < alice.proof")]
-    Verify(Box<VerifyProof>),
     /// Verify signed tree heads of databases, and compare those of the same size
     #[command(after_help = "\
 With `SET pyralog.sign_tree_head = on`, the server signs its record log after
@@ -314,6 +293,15 @@ Examples:
   pyralog light tree-heads mine.head yours.head
   pyralog audit ./data --genesis net.toml --tree-head mine.head")]
     TreeHeads(CompareTreeHeads),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct LightArgs<T: Args> {
+    /// Genesis document, from a source that you trust
+    #[arg(long, value_name = "FILE")]
+    pub(crate) genesis: PathBuf,
+    #[command(flatten)]
+    pub(crate) options: T,
 }
 
 #[derive(Debug, Args)]
@@ -336,13 +324,13 @@ pub(crate) struct VerifyProof {
     /// Verifying key of a range proof, from a ceremony that you trust; development networks need none
     #[arg(long, value_name = "FILE")]
     pub(crate) verifying_key: Option<PathBuf>,
-    /// Timestamp of the proof by an outside authority; see `pyralog proof timestamp`
+    /// Timestamp of the proof by an outside authority; see `pyralog prove timestamp`
     #[arg(long, value_name = "FILE", requires = "authority_certificate")]
     pub(crate) timestamp: Option<PathBuf>,
     /// Certificate of the authority, or of its issuer, from a source that you trust
     #[arg(long, value_name = "FILE", requires = "timestamp")]
     pub(crate) authority_certificate: Option<PathBuf>,
-    /// Proof that witnesses saw the blocks; see `pyralog proof witness`
+    /// Proof that witnesses saw the blocks; see `pyralog prove witness`
     #[arg(long, value_name = "FILE", requires = "log_key")]
     pub(crate) tlog_proof: Option<PathBuf>,
     /// Verifier key of the log

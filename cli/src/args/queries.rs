@@ -74,6 +74,17 @@ Examples:
     Validators,
     /// List the statements whose proofs the chain verifies
     Statements,
+    /// Subscribe to the events of the chain
+    #[command(after_help = "\
+Each line begins with a cursor, the position of the event. After a lost
+connection the command resumes after the last event. To resume later, pass the
+cursor with --after.
+
+Examples:
+  pyralog query events
+  pyralog query events --name transfer --address alice
+  pyralog query events --after 7.0.2 --output json")]
+    Events(super::FollowEvents),
     /// Show the head of a verified log
     #[command(after_help = "\
 Examples:

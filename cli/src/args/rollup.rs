@@ -1,6 +1,4 @@
-//! `pyralog rollup …`
-
-use std::net::SocketAddr;
+//! `pyralog zk rollup …`
 
 use clap::{Args, Subcommand, ValueEnum};
 use pyralog_genesis::parse_period;
@@ -9,8 +7,8 @@ use pyralog_primitives::{Amount, DurationMs};
 
 use super::{PasswordSource, ProvingKeySource, SendOptions, parse_amount};
 use crate::account_ref::AccountRef;
-use crate::endpoint::NodeUrl;
-use crate::timeout::Timeout;
+use pyralog_sdk::NodeUrl;
+use pyralog_sdk::Timeout;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RollupCommand {
@@ -19,7 +17,7 @@ pub(crate) enum RollupCommand {
 The sequencer and the terms never change.
 
 Examples:
-  pyralog rollup create pay --kind stark --from operator --wait")]
+  pyralog zk rollup create pay --kind stark --from operator --wait")]
     Create {
         /// Name of the rollup
         rollup: Name,
@@ -35,17 +33,10 @@ Examples:
         #[command(flatten)]
         sending: SendOptions,
     },
-    /// Run the sequencer: accept transactions, and prove and submit batches
-    #[command(after_help = "\
-The sequencer stores nothing. It can be killed and restarted at any time.
-
-Examples:
-  pyralog rollup sequencer pay --from operator --listen 127.0.0.1:26670")]
-    Sequencer(RunSequencer),
     /// Register an account in a rollup, so that it can receive transfers
     #[command(after_help = "\
 Examples:
-  pyralog rollup register pay --from bob --wait")]
+  pyralog zk rollup register pay --from bob --wait")]
     Register {
         /// Name of the rollup
         rollup: Name,
@@ -54,11 +45,11 @@ Examples:
     },
     /// Request a deposit into a rollup; registers the account if necessary
     #[command(after_help = "\
-The sender also pays the request fee, which `pyralog rollup show` prints. The
+The sender also pays the request fee, which `pyralog zk rollup show` prints. The
 balance changes with the batch that processes the request.
 
 Examples:
-  pyralog rollup deposit pay 100 --from alice --wait")]
+  pyralog zk rollup deposit pay 100 --from alice --wait")]
     Deposit {
         /// Name of the rollup
         rollup: Name,
@@ -71,7 +62,7 @@ Examples:
     /// Transfer tokens within a rollup, and wait until the chain has settled it
     #[command(after_help = "\
 Examples:
-  pyralog rollup transfer pay bob 30 --from alice \\
+  pyralog zk rollup transfer pay bob 30 --from alice \\
     --sequencer http://127.0.0.1:26670")]
     Transfer {
         /// Name of the rollup
@@ -84,7 +75,7 @@ Examples:
     /// Withdraw tokens through the sequencer, and wait until they are paid out
     #[command(after_help = "\
 Examples:
-  pyralog rollup withdraw pay 10 --from bob --sequencer http://127.0.0.1:26670")]
+  pyralog zk rollup withdraw pay 10 --from bob --sequencer http://127.0.0.1:26670")]
     Withdraw {
         /// Name of the rollup
         rollup: Name,
@@ -94,10 +85,10 @@ Examples:
     /// Request the withdrawal of a whole balance, which the sequencer cannot censor
     #[command(after_help = "\
 The sender pays the request fee. If the sequencer has not processed the request
-after the inclusion delay, run `pyralog rollup settle`.
+after the inclusion delay, run `pyralog zk rollup settle`.
 
 Examples:
-  pyralog rollup force-withdraw pay --from bob --wait")]
+  pyralog zk rollup force-withdraw pay --from bob --wait")]
     ForceWithdraw {
         /// Name of the rollup
         rollup: Name,
@@ -109,12 +100,12 @@ Examples:
 The sender pays for the batches, and receives the fees of their requests.
 
 Examples:
-  pyralog rollup settle pay --from bob")]
+  pyralog zk rollup settle pay --from bob")]
     Settle(SubmitBatches),
     /// Show the balance of an account in a rollup
     #[command(after_help = "\
 Examples:
-  pyralog rollup balance pay alice")]
+  pyralog zk rollup balance pay alice")]
     Balance {
         /// Name of the rollup
         rollup: Name,
@@ -124,7 +115,7 @@ Examples:
     /// Show the terms and the state of a rollup
     #[command(after_help = "\
 Examples:
-  pyralog rollup show pay")]
+  pyralog zk rollup show pay")]
     Show {
         /// Name of the rollup
         rollup: Name,
@@ -144,7 +135,7 @@ impl RollupKind {
     /// Returns the kind of its statements.
     pub(crate) const fn relation_kind(self) -> &'static str {
         match self {
-            Self::Snark => "snark_rollup",
+            Self::Snark => pyralog_sdk::rollup::SNARK_KIND,
             Self::Stark => "stark_rollup",
         }
     }
@@ -171,21 +162,6 @@ pub(crate) struct SubmitBatches {
     pub(crate) password: PasswordSource,
     #[command(flatten)]
     pub(crate) proving_key: ProvingKeySource,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RunSequencer {
-    #[command(flatten)]
-    pub(crate) submitting: SubmitBatches,
-    /// Address on which to accept transactions; port 0 selects a free one
-    #[arg(long, default_value = "127.0.0.1:26670", value_name = "ADDRESS")]
-    pub(crate) listen: SocketAddr,
-    /// Reject transactions with a lower fee; it should pay for a batch [default on development networks: 0]
-    #[arg(long, value_name = "TOKENS")]
-    pub(crate) fee_min: Option<Amount>,
-    /// Minimum time from one batch to the next
-    #[arg(long, default_value = "1s", value_name = "TIME")]
-    pub(crate) batch_interval: Timeout,
 }
 
 #[derive(Debug, Args)]

@@ -1,11 +1,11 @@
-//! `pyralog prove`
+//! `pyralog prove row`
 
 use std::path::PathBuf;
 
 use clap::Args;
 use pyralog_primitives::LeafCount;
 
-use crate::sql::ServerUrl;
+use pyralog_client::ServerUrl;
 
 #[derive(Debug, Args)]
 pub(crate) struct ProveRow {

@@ -1,4 +1,4 @@
-//! `pyralog shielded …`
+//! `pyralog zk shielded …`
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use pyralog_prover::notes::ShieldedAddress;
 
 use super::{PasswordSource, ProvingKeySource, SendOptions, parse_amount};
 use crate::account_ref::AccountRef;
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShieldedCommand {
@@ -17,14 +17,14 @@ pub(crate) enum ShieldedCommand {
 Every key has one. Nobody can link it to the key's account.
 
 Examples:
-  pyralog shielded address alice")]
+  pyralog zk shielded address alice")]
     Address(WalletKey),
     /// Show the shielded balance of a key
     #[command(after_help = "\
 The command downloads all notes, and decrypts yours on this machine.
 
 Examples:
-  pyralog shielded balance alice --genesis net.toml")]
+  pyralog zk shielded balance alice --genesis net.toml")]
     Balance {
         #[command(flatten)]
         wallet: WalletKey,
@@ -36,8 +36,8 @@ Examples:
 Account and amount are public; the shielded address is hidden.
 
 Examples:
-  pyralog shielded shield alice 100 --from alice --wait
-  pyralog shielded shield pyrz1… 100 --from alice")]
+  pyralog zk shielded shield alice 100 --from alice --wait
+  pyralog zk shielded shield pyrz1… 100 --from alice")]
     Shield {
         /// Recipient: a shielded address, or the name of a local key
         #[arg(value_parser = parse_recipient)]
@@ -55,7 +55,7 @@ Examples:
 The notes pay the fee, and a one-time key signs. The node sees your IP address.
 
 Examples:
-  pyralog shielded transfer pyrz1… 30 --from alice --genesis net.toml --wait")]
+  pyralog zk shielded transfer pyrz1… 30 --from alice --genesis net.toml --wait")]
     Transfer {
         /// Recipient: a shielded address, or the name of a local key
         #[arg(value_parser = parse_recipient)]
@@ -71,7 +71,7 @@ Examples:
 Account and amount are public; the spent notes are hidden.
 
 Examples:
-  pyralog shielded unshield pyr1… 10 --from bob --genesis net.toml --wait")]
+  pyralog zk shielded unshield pyr1… 10 --from bob --genesis net.toml --wait")]
     Unshield {
         /// Recipient: an address, the name of a local key, or dev-0 … dev-9
         to: AccountRef,
@@ -86,7 +86,7 @@ Examples:
 A viewing key shows all past and future incoming notes, and cannot be revoked.
 
 Examples:
-  pyralog shielded viewing-key alice alice.view")]
+  pyralog zk shielded viewing-key alice alice.view")]
     ViewingKey {
         #[command(flatten)]
         wallet: WalletKey,
@@ -98,7 +98,7 @@ Examples:
 The list does not show which notes are spent, so its sum is not a balance.
 
 Examples:
-  pyralog shielded notes alice.view --genesis net.toml")]
+  pyralog zk shielded notes alice.view --genesis net.toml")]
     Notes {
         /// File with the viewing key, - for standard input
         file: PathBuf,
@@ -127,7 +127,7 @@ fn parse_recipient(text: &str) -> Result<ShieldedRecipient, String> {
     }
     match text.parse::<AccountRef>() {
         Ok(AccountRef::Address(_)) => Err(
-            "this is the address of an account; ask the recipient for `pyralog shielded address`"
+            "this is the address of an account; ask the recipient for `pyralog zk shielded address`"
                 .to_owned(),
         ),
         Ok(key) => Ok(ShieldedRecipient::Key(key)),

@@ -4,19 +4,18 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::sql::{ServerUrl, SqlTarget};
+use pyralog_client::ServerUrl;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunSql {
-    /// Directory of a database that no server has open, or URL of a server [default: --url]
-    #[arg(value_name = "DIR|URL", conflicts_with = "url")]
-    pub(crate) target: Option<SqlTarget>,
     #[arg(
-        long,
         value_name = "URL",
         help = "Server to connect to [default: PGHOST and PGPORT, else the node that started \
                 last, else postgresql://127.0.0.1:25432/pyralog]"
     )]
+    pub(crate) server: Option<ServerUrl>,
+    /// The same, as in other commands
+    #[arg(long, value_name = "URL", conflicts_with = "server")]
     pub(crate) url: Option<ServerUrl>,
     /// File with the password in its first line [default: prompt if the server needs one]
     #[arg(long, value_name = "FILE")]

@@ -1,4 +1,4 @@
-//! `pyralog stake …`
+//! `pyralog validator stake …`
 
 use clap::{Args, Subcommand};
 use pyralog_primitives::Amount;
@@ -13,7 +13,7 @@ pub(crate) enum StakeCommand {
 Delegated tokens earn rewards, and are slashed if the validator misbehaves.
 
 Examples:
-  pyralog stake delegate pyr1… 500 --from alice --wait")]
+  pyralog validator stake delegate pyr1… 500 --from alice --wait")]
     Delegate {
         /// Validator: its address from `pyralog query validators`
         validator: AccountRef,
@@ -27,9 +27,11 @@ Examples:
 If the operator keeps less than self_stake_min, its validator becomes inactive.
 
 Examples:
-  pyralog stake undelegate pyr1… 200 --from alice --wait
-  pyralog stake undelegate pyr1… --all --from alice")]
-    #[command(override_usage = "pyralog stake undelegate --from <KEY> <VALIDATOR> <AMOUNT|--all>")]
+  pyralog validator stake undelegate pyr1… 200 --from alice --wait
+  pyralog validator stake undelegate pyr1… --all --from alice")]
+    #[command(
+        override_usage = "pyralog validator stake undelegate --from <KEY> <VALIDATOR> <AMOUNT|--all>"
+    )]
     Undelegate {
         /// Validator: its address from `pyralog query validators`
         validator: AccountRef,
@@ -44,9 +46,9 @@ Until the unbonding period ends, the stake cannot move again, and offences of
 both validators can slash it.
 
 Examples:
-  pyralog stake redelegate pyr1… pyr1… 200 --from alice --wait")]
+  pyralog validator stake redelegate pyr1… pyr1… 200 --from alice --wait")]
     #[command(
-        override_usage = "pyralog stake redelegate --from <KEY> <SOURCE> <DEST> <AMOUNT|--all>"
+        override_usage = "pyralog validator stake redelegate --from <KEY> <SOURCE> <DEST> <AMOUNT|--all>"
     )]
     Redelegate {
         /// Validator that has the stake
@@ -62,12 +64,12 @@ Examples:
     /// Withdraw the rewards of all delegations
     #[command(after_help = "\
 Examples:
-  pyralog stake withdraw --from alice --wait")]
+  pyralog validator stake withdraw --from alice --wait")]
     Withdraw(SendOptions),
     /// Show the delegations, rewards and unbondings of an account
     #[command(after_help = "\
 Examples:
-  pyralog stake show alice")]
+  pyralog validator stake show alice")]
     Show {
         /// Account: an address, or the name of a local key
         account: AccountRef,

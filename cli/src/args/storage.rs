@@ -1,4 +1,4 @@
-//! `pyralog storage …`
+//! `pyralog zk storage …`
 
 use std::path::PathBuf;
 
@@ -12,10 +12,10 @@ use crate::account_ref::AccountRef;
 pub(crate) enum StorageCommand {
     /// Compute the Merkle root of a file, offline
     #[command(after_help = "\
-Keep the root: it must equal the one that `pyralog storage show` prints.
+Keep the root: it must equal the one that `pyralog zk storage show` prints.
 
 Examples:
-  pyralog storage root backup.age")]
+  pyralog zk storage root backup.age")]
     Root {
         /// The file
         file: PathBuf,
@@ -23,7 +23,7 @@ Examples:
     /// Commit to a file, as a new journal with the sender as its keeper
     #[command(after_help = "\
 Examples:
-  pyralog storage commit backup-1 backup.age --from keeper --wait")]
+  pyralog zk storage commit backup-1 backup.age --from keeper --wait")]
     Commit {
         /// Name of the journal
         journal: Name,
@@ -35,7 +35,7 @@ Examples:
     /// Challenge the keeper of a journal
     #[command(after_help = "\
 Examples:
-  pyralog storage challenge backup-1 --from alice --wait")]
+  pyralog zk storage challenge backup-1 --from alice --wait")]
     Challenge {
         /// Name of the journal
         journal: Name,
@@ -48,7 +48,7 @@ Anybody can send challenges: do not respond for a file that is confidential and
 not encrypted.
 
 Examples:
-  pyralog storage respond backup-1 alice backup.age --from keeper --wait")]
+  pyralog zk storage respond backup-1 alice backup.age --from keeper --wait")]
     Respond {
         /// Name of the journal
         journal: Name,
@@ -62,7 +62,7 @@ Examples:
     /// Show the latest challenge of an auditor, and when it was answered
     #[command(after_help = "\
 Examples:
-  pyralog storage show backup-1 alice")]
+  pyralog zk storage show backup-1 alice")]
     Show {
         /// Name of the journal
         journal: Name,

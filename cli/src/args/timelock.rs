@@ -1,10 +1,10 @@
-//! `pyralog timelock …`
+//! `pyralog zk timelock …`
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TimelockCommand {
@@ -14,9 +14,9 @@ The work is a number of squarings, which more cores cannot share. --delay picks
 the number for this machine; special hardware may be ten times as fast.
 
 Examples:
-  pyralog timelock seal bid.txt bid.lock --delay 10m
-  pyralog timelock seal bid.txt bid.lock --squarings 1000000000")]
-    #[command(override_usage = "pyralog timelock seal <INPUT> <LOCK> <--delay|--squarings>")]
+  pyralog zk timelock seal bid.txt bid.lock --delay 10m
+  pyralog zk timelock seal bid.txt bid.lock --squarings 1000000000")]
+    #[command(override_usage = "pyralog zk timelock seal <INPUT> <LOCK> <--delay|--squarings>")]
     Seal {
         /// File to encrypt, - for standard input
         input: PathBuf,
@@ -30,7 +30,7 @@ Examples:
 An interrupted command starts again from the beginning.
 
 Examples:
-  pyralog timelock open bid.lock bid.txt")]
+  pyralog zk timelock open bid.lock bid.txt")]
     Open {
         /// Time lock, - for standard input
         lock: PathBuf,

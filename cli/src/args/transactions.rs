@@ -11,7 +11,7 @@ use super::PasswordSource;
 use crate::account_ref::AccountRef;
 use crate::describe::EntryKey;
 use crate::payload::PayloadSource;
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
 
 /// Appends the text about simulation and fees to the help of each command that sends.
 macro_rules! sends {
@@ -120,7 +120,7 @@ Example:
         statements: String,
         /// SQL server of the node [default: PGHOST and PGPORT, else the node that started last]
         #[arg(long, value_name = "URL")]
-        url: Option<crate::sql::ServerUrl>,
+        url: Option<pyralog_client::ServerUrl>,
         #[command(flatten)]
         sending: SendOptions,
     },
@@ -135,7 +135,7 @@ Examples:
     VerifyProof {
         /// Statement id, from `pyralog query statements`
         statement: u32,
-        /// File from `pyralog zk export` or `pyralog proof range --export`
+        /// File from `pyralog zk export` or `pyralog prove range --export`
         file: PathBuf,
         /// Advance the head of this verified log by an append batch, instead of recording the claim
         #[arg(long, value_name = "NAME")]

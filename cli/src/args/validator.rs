@@ -56,6 +56,12 @@ Examples:
     /// Manage the slashing protection (signing guard) of validator keys
     #[command(subcommand)]
     Guard(GuardCommand),
+    /// Delegate tokens to validators
+    #[command(subcommand)]
+    Stake(super::StakeCommand),
+    /// Save, verify and report evidence of double-signing
+    #[command(subcommand)]
+    Evidence(super::EvidenceCommand),
 }
 
 #[derive(Debug, Args)]

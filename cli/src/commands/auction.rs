@@ -1,4 +1,4 @@
-//! `pyralog auction …`: sealed-bid auctions.
+//! `pyralog zk auction …`: sealed-bid auctions.
 
 use pyralog_api::PyralogClient;
 use pyralog_chain::auction::{AuctionState, bid_context};
@@ -15,21 +15,21 @@ use pyralog_zk::sealed_bid::{Bid, BidRange, SealedBidCircuit};
 use pyralog_zk::transfer::Units;
 use serde_json::json;
 
-use super::queries::{decode_value, fetch_statement, fetch_value, find_statement};
 use super::transactions::{send, send_all};
 use crate::args::{AuctionCommand, BidArgs};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::NodeClient;
-use crate::proving_key::{ProvingKey, has_development_key};
 use crate::sending::Signer;
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::proving_key::{ProvingKey, has_development_key};
+use pyralog_sdk::queries::{decode_value, fetch_statement, fetch_value, find_statement};
 
 /// Error of a bidder's command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AuctionError {
     #[error("the bid must be from {reserve} to {collateral} tokens")]
     OutOfRange { reserve: Amount, collateral: Amount },
-    #[error("this is not the amount of your bid; pass the same one as to `pyralog auction bid`")]
+    #[error("this is not the amount of your bid; pass the same one as to `pyralog zk auction bid`")]
     AmountMismatch,
     #[error("bids cannot be revealed before the bidding period ends at {0}")]
     TooEarly(String),
@@ -105,13 +105,13 @@ fn action(name: &Name, action: AuctionAction) -> Action {
 }
 
 fn fetch(node: &NodeClient, auction: &Name) -> Result<AuctionState, CliError> {
-    fetch_value(
+    Ok(fetch_value(
         node,
         StateKey::Auction {
             auction: auction.clone(),
         },
         &format!("auction '{auction}'"),
-    )
+    )?)
 }
 
 /// Checks that an auction can be settled, because the chain's failure code does not name the cause.
@@ -120,7 +120,7 @@ fn check_settlement(node: &NodeClient, name: &Name) -> Result<(), CliError> {
     let cause = if auction.is_settled {
         "it is settled already"
     } else if node.request(PyralogClient::node_status)?.time < auction.reveal_end {
-        "the reveal period has not ended; `pyralog auction show` prints its end"
+        "the reveal period has not ended; `pyralog zk auction show` prints its end"
     } else if auction.highest.is_none() {
         "no bid was revealed, so it has no winner"
     } else {
@@ -282,17 +282,22 @@ impl<'a> Bidder<'a> {
         let view = self
             .node
             .request(|client| client.state(StateKey::Bid { auction, bidder }, None))?;
-        view.value
+        Ok(view
+            .value
             .map(|value| decode_value(&value, "the bid"))
-            .transpose()
+            .transpose()?)
     }
 
     fn prove(&self, range: &BidRange) -> Result<Groth16Proof, CliError> {
         let id = self.auction.statement;
         let statement = fetch_statement(&self.node, id)?;
-        let key =
-            ProvingKey::for_statement(DevCircuit::SealedBid, &self.args.proving_key, &statement)?;
-        key.prove(
+        let key = ProvingKey::for_statement(
+            DevCircuit::SealedBid,
+            self.args.proving_key.proving_key.as_deref(),
+            &statement,
+        )?;
+        crate::proving_key::prove(
+            &key,
             SealedBidCircuit::new(range, &self.bid),
             self.context.console,
         )

@@ -1,384 +1,48 @@
-//! `pyralog audit`: compares a database with its record log, and the log with the chain.
+//! `pyralog audit`: checks a running database, or lets `pyralog-node` check a directory.
 
-use std::collections::BTreeMap;
-use std::fmt::{Display, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 
-use pyralog_api::{PyralogClient, RpcErrorKind, Subject};
-use pyralog_genesis::{Genesis, format_time};
-use pyralog_primitives::action::Name;
-use pyralog_primitives::chain_proof::{ChainProof, Claim};
-use pyralog_primitives::codec::Canonical as _;
-use pyralog_primitives::state::StateKey;
-use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
-use pyralog_pyramid::{AuditReport, PartitionId, PartitionSnapshot};
-use pyralog_records::{Anchor, AnchorError, AnchoredLog, ColumnValues, push_value};
-use pyralog_terminal::{Console, Exit, format_table, genesis};
-use pyralog_types::parse_cell;
-use serde::Serialize;
+use clap::ValueEnum as _;
+use pyralog_terminal::Exit;
 
-use super::db::open;
-use super::tree_heads::{self, CheckedHeads};
-use crate::args::{AuditDatabase, TamperRow};
+use super::monitor;
+use crate::args::AuditDatabase;
 use crate::context::Context;
-use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::node::NodeError;
 
-/// Partition with all tables.
-const PARTITION: PartitionId = PartitionId::new(0);
-/// Reason why writing text into memory succeeds.
-const STRING: &str = "writing to a string cannot fail";
-/// Number of erasures that the text shows, the last ones. JSON has all.
-const SHOWN_ERASURES_MAX: usize = 10;
-/// Number of anchors that are read at once.
-const ANCHORS_PER_READ: usize = 1_000;
-
-#[derive(Serialize)]
-struct AuditView {
-    passed: bool,
-    records: LeafCount,
-    rows: u64,
-    earlier_versions: u64,
-    /// Content that earlier records replaced is deleted.
-    oldest_version: LeafCount,
-    anchors: u64,
-    anchored_records: LeafCount,
-    anchored_at: Option<TimestampMs>,
-    anchored_height: Option<Height>,
-    journal: Option<String>,
-    owner: Option<Address>,
-    keeper: Option<Address>,
-    matching_tree_heads: usize,
-    /// Tree heads that were signed after the backup.
-    newer_tree_heads: usize,
-    problems: Vec<String>,
-    late_anchors: Vec<LateView>,
-    erasures: Vec<ErasureView>,
-}
-
-#[derive(Serialize)]
-struct ErasureView {
-    time: TimestampMs,
-    role: String,
-    rows: u64,
-    /// Whether the other columns of the rows remain.
-    only_columns: bool,
-}
-
-#[derive(Serialize)]
-struct LateView {
-    records: u64,
-    oldest: TimestampMs,
-    anchored_at: TimestampMs,
-}
+/// Program that opens data directories.
+const NODE_PROGRAM: &str = "pyralog-node";
 
 pub(super) fn run(args: &AuditDatabase, context: &Context<'_>) -> Result<Exit, CliError> {
-    let console = context.console;
-    let genesis = genesis::read(&args.genesis, console)?;
-    let pyramid = open(&args.dir)?;
-    let log = pyramid.snapshot(PARTITION)?;
-    let mut problems = Vec::new();
-    let journal = match &args.journal {
-        Some(journal) => journal.clone(),
-        None => Anchor::journal_name(pyramid.cluster().get()),
-    };
-    let anchors = stored_anchors(&log, (&genesis, &journal), &mut problems)?;
-    if !args.offline {
-        let latest = request_anchor(&journal, &genesis, context);
-        let latest = latest.map_err(|error| match error {
-            CliError::Node(error) => CliError::AuditNeedsNode(error),
-            error => error,
-        })?;
-        let reported = latest
-            .as_ref()
-            .map_or(0, |latest| latest.anchor.count.get());
-        if let Some(stored) = anchors.last().filter(|last| last.count.get() > reported) {
-            problems.push(format!(
-                "the node reports {reported} anchored records, but the database has an anchor of {}: \
-                 the node is behind or lies; use another one",
-                stored.count
-            ));
-        }
-        problems.extend(compare(
-            &log,
-            latest.as_ref().map(|latest| &latest.anchor),
-            args.backup,
-        )?);
+    if let Some(state) = &args.state {
+        return monitor::run(args, state, context);
     }
-    if anchors.is_empty() {
-        problems.push(format!(
-            "the database has no anchor in the journal {journal}: the chain does not prove it"
-        ));
+    // The one of the same installation has the same formats.
+    let beside = std::env::current_exe()
+        .ok()
+        .map(|own| own.with_file_name(NODE_PROGRAM));
+    let mut command = Command::new(
+        beside
+            .filter(|path| path.exists())
+            .unwrap_or_else(|| NODE_PROGRAM.into()),
+    );
+    command
+        .args(["data", "audit", "--genesis"])
+        .arg(&args.genesis)
+        .args(args.options.to_arguments());
+    let global = context.global;
+    if let Some(format) = global.output.to_possible_value() {
+        command.args(["--output", format.get_name()]);
     }
-    let checked = tree_heads::check(
-        &log,
-        (pyramid.cluster().get(), &anchors),
-        (&args.tree_heads, args.backup),
-    )?;
-    problems.extend(checked.problems.iter().cloned());
-    drop(log);
-    let report = console.with_timer("reading all rows", || {
-        pyramid.audit(&BTreeMap::from([(PARTITION, anchors)]))
-    });
-    let report = report?.remove(&PARTITION).unwrap_or_default();
-    problems.extend(report.problems.iter().map(ToString::to_string));
-    let view = AuditView::new(&report, &checked, problems);
-    console.print(&view.text(), &view)?;
-    if view.passed {
-        return Ok(Exit::Ok);
+    if let Some(home) = &global.home {
+        command.arg("--home").arg(home);
     }
-    console.info(format_args!(
-        "audit failed: {} problem(s)",
-        view.problems.len()
-    ));
-    Ok(Exit::Runtime)
-}
-
-/// Compares the record log with the journal on the chain. Returns the difference.
-fn compare(
-    log: &PartitionSnapshot,
-    latest: Option<&Anchor>,
-    is_backup: bool,
-) -> Result<Option<String>, CliError> {
-    let Some(latest) = latest else {
-        return Ok(None);
-    };
-    let (count, version) = (latest.count, log.version());
-    if count > version {
-        let problem = format!(
-            "the chain has committed to {count} records, and this database has {version}: it is an \
-             old copy (--backup accepts that), or records were removed"
-        );
-        return Ok((!is_backup).then_some(problem));
+    if let Some(url) = &global.node {
+        command.args(["--node", &url.http()]);
     }
-    let root = log.record_root_at(count);
-    let root = root.map_err(pyralog_pyramid::SnapshotError::from)?;
-    let problem =
-        format!("the first {count} records are not those that the chain has committed to");
-    Ok((root != latest.root).then_some(problem))
-}
-
-/// Returns the anchors of a database in a journal, verified with the genesis document.
-fn stored_anchors(
-    log: &PartitionSnapshot,
-    (genesis, journal): (&Genesis, &Name),
-    problems: &mut Vec<String>,
-) -> Result<Vec<Anchor>, CliError> {
-    let mut verified = Vec::new();
-    let mut next = LeafCount::new(0);
-    loop {
-        let anchors = log.scan_anchors(next, ANCHORS_PER_READ);
-        let anchors = anchors.map_err(pyralog_pyramid::SnapshotError::from)?;
-        let Some((last, _)) = anchors.last() else {
-            return Ok(verified);
-        };
-        next = LeafCount::new(last.count.get() + 1);
-        for (stored, proof) in &anchors {
-            match Anchor::verify(proof, &genesis.trust_root()) {
-                Ok(anchor) if anchor.journal == *journal => verified.push(anchor),
-                Ok(anchor) => problems.push(format!(
-                    "the anchor of the first {} records is in the journal {}, not in {journal}",
-                    stored.count, anchor.journal
-                )),
-                Err(error) => problems.push(format!(
-                    "the anchor of the first {} records is invalid: {error}",
-                    stored.count
-                )),
-            }
-        }
-    }
-}
-
-/// Requests the state of the journal from a node, and verifies it. Returns `None` if the chain has none.
-pub(super) fn request_anchor(
-    journal: &Name,
-    genesis: &Genesis,
-    context: &Context<'_>,
-) -> Result<Option<AnchoredLog>, CliError> {
-    let key = StateKey::Journal {
-        journal: journal.clone(),
-    };
-    let node = context.node()?;
-    let found = node.request(PyralogClient::node_status)?.genesis;
-    if found != genesis.hash() {
-        return Err(CliError::OtherNetwork {
-            url: node.url().to_string(),
-            found,
-            expected: genesis.hash(),
-        });
-    }
-    let subject = Subject::State { key: key.clone() };
-    let proof = match node.request(|client| client.prove(subject)) {
-        Ok(proof) => proof.0,
-        // The chain has no block yet.
-        Err(NodeError::Rpc(error)) if error.kind == RpcErrorKind::NotCommitted => return Ok(None),
-        Err(error) => return Err(error.into()),
-    };
-    match Anchor::verify(&proof, &genesis.trust_root()) {
-        Ok(anchor) if anchor.journal == *journal => {
-            let peaks = Anchor::read_peaks(&proof).ok_or(CliError::ProofMismatch)?;
-            Ok(Some(AnchoredLog { anchor, peaks }))
-        }
-        Err(AnchorError::NotAJournal) if is_absence(&proof, &key) => Ok(None),
-        Ok(_) | Err(AnchorError::NotAJournal) => Err(CliError::ProofMismatch),
-        Err(AnchorError::Proof(problem)) => Err(CliError::Proof(
-            crate::proof_file_error::ProofFileError::from_proof_error(
-                "the response of the node".to_owned(),
-                problem,
-            ),
-        )),
-    }
-}
-
-/// Reports whether a verified proof shows that a key has no value.
-fn is_absence(proof: &ChainProof, key: &StateKey) -> bool {
-    matches!(&proof.claim, Claim::State { proof }
-        if *proof.key == *key.encode() && proof.value().is_none())
-}
-
-impl AuditView {
-    fn new(report: &AuditReport, heads: &CheckedHeads, problems: Vec<String>) -> Self {
-        let latest = report.latest_anchor.as_ref();
-        let late = report.late_anchors.iter().map(|late| LateView {
-            records: late.record_count,
-            oldest: late.oldest,
-            anchored_at: late.anchor.time,
-        });
-        let erasures = report.erasures.iter().map(|erased| ErasureView {
-            time: erased.time,
-            role: erased.role.clone(),
-            rows: erased.row_count,
-            only_columns: erased.only_columns,
-        });
-        Self {
-            passed: problems.is_empty(),
-            records: report.summary.version,
-            rows: report.summary.rows,
-            earlier_versions: report.summary.earlier_versions,
-            oldest_version: report.summary.oldest,
-            anchors: report.anchor_count,
-            anchored_records: latest.map(|anchor| anchor.count).unwrap_or_default(),
-            anchored_at: latest.map(|anchor| anchor.time),
-            anchored_height: latest.map(|anchor| anchor.height),
-            journal: latest.map(|anchor| anchor.journal.to_string()),
-            owner: latest.map(|anchor| anchor.owner),
-            keeper: latest.map(|anchor| anchor.keeper),
-            matching_tree_heads: heads.matching,
-            newer_tree_heads: heads.newer,
-            problems,
-            late_anchors: late.collect(),
-            erasures: erasures.collect(),
-        }
-    }
-
-    fn text(&self) -> String {
-        let anchored = match (self.anchored_at, self.anchored_height) {
-            (Some(time), Some(height)) => format!(
-                "{} records at {}, height {height}",
-                self.anchored_records,
-                format_time(time)
-            ),
-            _ => "nothing".to_owned(),
-        };
-        let result = if self.passed {
-            "every row matches its record"
-        } else {
-            "FAILED"
-        };
-        let mut rows: Vec<(&str, &dyn Display)> = vec![
-            ("result", &result),
-            ("rows and definitions", &self.rows),
-            ("earlier versions", &self.earlier_versions),
-            ("records", &self.records),
-            ("anchored", &anchored),
-        ];
-        if let (Some(journal), Some(owner), Some(keeper)) =
-            (&self.journal, &self.owner, &self.keeper)
-        {
-            rows.extend([
-                ("journal", journal as _),
-                ("owner", owner as _),
-                ("keeper", keeper as _),
-            ]);
-        }
-        if self.oldest_version.get() > 0 {
-            rows.push(("pruned before record", &self.oldest_version));
-        }
-        if self.matching_tree_heads > 0 {
-            rows.push(("matching tree heads", &self.matching_tree_heads));
-        }
-        if self.newer_tree_heads > 0 {
-            rows.push(("newer tree heads", &self.newer_tree_heads));
-        }
-        let whole = self.erasures.iter().filter(|erased| !erased.only_columns);
-        let erased_count: u64 = whole.map(|erased| erased.rows).sum();
-        if erased_count > 0 {
-            rows.push(("erased rows", &erased_count));
-        }
-        let mut text = format_table(&rows);
-        let hidden = self.erasures.len().saturating_sub(SHOWN_ERASURES_MAX);
-        for erasure in &self.erasures[hidden..] {
-            let (time, role) = (format_time(erasure.time), sanitize(&erasure.role));
-            let content = if erasure.only_columns {
-                "columns of "
-            } else {
-                ""
-            };
-            let rows = erasure.rows;
-            writeln!(text, "erased: {content}{rows} row(s) at {time} by {role}").expect(STRING);
-        }
-        for late in &self.late_anchors {
-            let (oldest, anchored) = (format_time(late.oldest), format_time(late.anchored_at));
-            let count = late.records;
-            writeln!(
-                text,
-                "late anchor: {count} records, the oldest from {oldest}, were anchored only at \
-                 {anchored}"
-            )
-            .expect(STRING);
-        }
-        for problem in &self.problems {
-            writeln!(text, "problem: {}", sanitize(problem)).expect(STRING);
-        }
-        text
-    }
-}
-
-/// Changes a value on the disk.
-pub(super) fn tamper(args: &TamperRow, console: &Console) -> Result<(), CliError> {
-    let pyramid = open(&args.dir)?;
-    let key: Vec<&str> = args.key.split(',').map(str::trim).collect();
-    let key = format!("({})", key.join(", "));
-    let mut is_known_column = false;
-    let changed = pyramid.tamper(PARTITION, |schema, found, values| {
-        let table = schema.table.as_str();
-        let is_table = table == args.table || table.strip_prefix("public.") == Some(&args.table);
-        if !is_table || found != key {
-            return None;
-        }
-        let columns = schema.fields.iter().flat_map(|field| field.columns.iter());
-        let mut changed = Vec::new();
-        for (column, value) in columns.zip(ColumnValues::new(values).flatten()) {
-            if column.name.as_str() == args.column {
-                is_known_column = true;
-                let cell = parse_cell(column.type_name.as_str(), &args.value)?;
-                push_value(Some(&cell), &mut changed);
-            } else {
-                push_value(value, &mut changed);
-            }
-        }
-        is_known_column.then_some(changed)
-    })?;
-    if !changed {
-        return Err(CliError::NothingToTamper {
-            table: args.table.clone(),
-            key,
-            column: args.column.clone(),
-        });
-    }
-    console.info(format_args!(
-        "changed {} of row {key} in {} on the disk, without a transaction",
-        args.column, args.table
-    ));
-    Ok(())
+    // Returns only after an error.
+    Err(CliError::NoNodeProgram(
+        command.arg("--").args(&args.dir).exec(),
+    ))
 }

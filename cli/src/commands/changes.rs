@@ -1,4 +1,4 @@
-//! `pyralog changes`: streams the changes of a table.
+//! `pyralog db changes`: streams the changes of a table.
 //!
 //! Delivery is at least once: the cursor is saved after the changes before it were delivered.
 
@@ -7,16 +7,18 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use hyper::Uri;
+use pyralog_client::ClientError;
+use pyralog_sdk::Error::Sql;
 use pyralog_terminal::files::{self, Access, StagedFile};
 use serde_json::{Map, Value, json};
 use tokio::runtime;
 
-use super::rows::single;
 use super::shared::{TableConnection, connect_to_table};
 use crate::args::FollowChanges;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::http;
+use pyralog_sdk::rows::single;
 
 /// Pause after the latest change. Too low: many empty queries. Too high: changes arrive late.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -87,8 +89,10 @@ pub(super) fn follow(args: &FollowChanges, context: &Context<'_>) -> Result<(), 
 /// Reports whether an error means that the server is down, or shuts down.
 fn is_outage(error: &CliError) -> bool {
     match error {
-        CliError::Connect { .. } | CliError::ConnectionLost { .. } => true,
-        CliError::Statement { code, .. } => code.starts_with("57P"),
+        CliError::Sdk(Sql(ClientError::Connect { .. } | ClientError::ConnectionLost { .. })) => {
+            true
+        }
+        CliError::Sdk(Sql(ClientError::Statement { code, .. })) => code.starts_with("57P"),
         _ => false,
     }
 }

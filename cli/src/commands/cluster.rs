@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::net::ToSocketAddrs as _;
 use std::path::{Path, PathBuf};
 
+use futures::future::join_all;
+use pyralog_members::{ClusterClient, JoinRole, KnownMember, MemberDir, ObeliskMember};
 use pyralog_obelisk::Client as IdClient;
-use pyralog_server::{ClusterClient, ClusterStatus, JoinRole, MemberDir};
 use pyralog_terminal::{Console, Exit};
 use serde::Serialize;
 use tokio::runtime::{Builder, Runtime};
@@ -105,7 +106,7 @@ fn create(args: &CreateCluster, console: &Console) -> Result<(), CliError> {
         console.info("a cluster of two members tolerates no failure; use three");
     }
     console.info(
-        "copy each directory to its machine, and start it with: pyralog-node pyramid DIR (for a validator: \
+        "copy each directory to its machine, and start it with: pyralog-node --role pyramid --data-dir DIR (for a validator: \
          pyralog-node --failover DIR)",
     );
     Ok(())
@@ -127,7 +128,21 @@ fn start_runtime() -> Result<Runtime, CliError> {
 
 fn status(args: &ClusterDir, console: &Console) -> Result<Exit, CliError> {
     let (client, runtime) = connect(&args.dir)?;
-    let view = StatusView::new(&runtime.block_on(client.status()));
+    let view = runtime.block_on(async {
+        let members = client.members().await;
+        let latest = members
+            .iter()
+            .filter_map(|known| known.status.as_ref())
+            .max_by_key(|status| status.applied);
+        let obelisks = join_all(
+            latest
+                .iter()
+                .flat_map(|status| &status.obelisks)
+                .map(probe_obelisk),
+        )
+        .await;
+        StatusView::new(&members, obelisks)
+    });
     console.print(&view.text(), &view)?;
     Ok(if view.has_leader {
         Exit::Ok
@@ -206,13 +221,23 @@ fn issue_ids(args: &IssueIds, console: &Console) -> Result<(), CliError> {
     Ok(console.print(&format!("{}\n", ids.join("\n")), &IdsView { ids })?)
 }
 
+/// Checks that an Obelisk member issues an id with its worker id.
+async fn probe_obelisk(member: &ObeliskMember) -> ObeliskView {
+    let addresses: Vec<_> = tokio::net::lookup_host(&member.address)
+        .await
+        .into_iter()
+        .flatten()
+        .collect();
+    let id = IdClient::new(&addresses).issue_scarab_id().await;
+    ObeliskView {
+        number: member.number,
+        address: member.address.clone(),
+        responds: id.is_ok_and(|id| id.worker().get() == member.number),
+    }
+}
+
 impl StatusView {
-    fn new(ClusterStatus { members, obelisks }: &ClusterStatus) -> Self {
-        let obelisks = obelisks.iter().map(|known| ObeliskView {
-            number: known.member.number,
-            address: known.member.address.clone(),
-            responds: known.responds,
-        });
+    fn new(members: &[KnownMember], obelisks: Vec<ObeliskView>) -> Self {
         let statuses = members.iter().filter_map(|known| known.status.as_ref());
         let last = statuses.map(|status| status.applied).max().unwrap_or(0);
         let members = members.iter().map(|known| MemberView {
@@ -235,7 +260,7 @@ impl StatusView {
             has_leader: members.iter().any(|member| member.is_leader),
             tolerated_failures: responding.saturating_sub(quorum),
             members,
-            obelisks: obelisks.collect(),
+            obelisks,
         }
     }
 

@@ -1,4 +1,4 @@
-//! `pyralog consensus explain`: describes the consensus of a genesis document.
+//! `pyralog network explain`: describes the consensus of a genesis document.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! `pyralog doctor`: finds problems of the node on this machine, and prints their remedies.
+//! `pyralog node doctor`: finds problems of the node on this machine, and prints their remedies.
 //!
 //! [`files`] reads the home directory, [`machine`] compares the settings with the machine, and [`network`] asks the
 //! running node. No check writes or locks a file, so all are safe beside a running validator.
@@ -20,7 +20,7 @@ use crate::args::RunDoctor;
 use crate::context::Context;
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::node::NodeError;
+use pyralog_sdk::RequestError;
 
 /// Width of the text beside the two columns of the report, in a terminal of 80.
 const TEXT_WIDTH: usize = 62;
@@ -199,16 +199,21 @@ pub(super) fn run(args: &RunDoctor, context: &Context<'_>) -> Result<Exit, CliEr
         );
     }
     let chain = chain.map(|dir| files::check_chain(dir, &mut report));
-    let genesis = chain.as_ref().and_then(|chain| chain.genesis.as_ref());
-    let node = NodeReport::fetch(&client);
-    // A node that is slow or fails a request still has its ports.
-    let is_stopped = matches!(node, Err(NodeError::Unreachable { refused: true, .. }));
-    let node = network::check_identity(node, genesis, &mut report);
-    if let Some(chain) = &chain {
-        machine::check(chain, is_stopped, &mut report);
+    if let Some(chain) = chain.as_ref().filter(|chain| !chain.has_network()) {
+        let is_running = network::check_database(&context.node_database()?, &mut report);
+        machine::check(chain, !is_running, &mut report);
+    } else {
+        let genesis = chain.as_ref().and_then(|chain| chain.genesis.as_ref());
+        let node = NodeReport::fetch(&client);
+        // A node that is slow or fails a request still has its ports.
+        let is_stopped = matches!(node, Err(RequestError::Unreachable { refused: true, .. }));
+        let node = network::check_identity(node, genesis, &mut report);
+        if let Some(chain) = &chain {
+            machine::check(chain, is_stopped, &mut report);
+        }
+        let settings = chain.as_ref().and_then(|chain| chain.settings.as_ref());
+        network::check(node.as_ref(), settings, &mut report);
     }
-    let settings = chain.as_ref().and_then(|chain| chain.settings.as_ref());
-    network::check(node.as_ref(), settings, &mut report);
     context.console.print(&report.to_text(), &report)?;
     Ok(if report.count(Severity::Failure) == 0 {
         Exit::Ok

@@ -1,4 +1,4 @@
-//! `pyralog events`: subscribes to the events of the chain.
+//! `pyralog query events`: subscribes to the events of the chain.
 //!
 //! Invariant: each event is printed once and in order, or a warning names the missing
 //! blocks, even if connections are lost, as long as the node returns within [`RECONNECT_TIMEOUT`].
@@ -14,7 +14,7 @@ use crate::args::FollowEvents;
 use crate::context::Context;
 use crate::describe::{EventText, attributes_json, sanitize};
 use crate::error::CliError;
-use crate::node::{EventSubscription, NodeClient, NodeError};
+use pyralog_sdk::{EventSubscription, NodeClient, RequestError};
 
 /// Maximum time to reconnect to a lost node. Too low: an upgrade of the node ends all
 /// subscribers. Too high: a dead subscription goes unnoticed.
@@ -77,7 +77,7 @@ enum StreamEnd {
     /// All requested events are printed.
     Done,
     /// The connection was lost; reconnect.
-    Lost(NodeError),
+    Lost(RequestError),
     /// The node closed it, for this reason.
     ClosedByNode(String),
 }
@@ -105,7 +105,7 @@ impl<'a> Subscriber<'a> {
         following: &mut EventSubscription<'_>,
     ) -> Result<StreamEnd, CliError> {
         while self.remaining != Some(0) {
-            match following.next() {
+            match following.next_event() {
                 Ok(EventItem::Event(happened)) => self.print_event(&happened)?,
                 Ok(EventItem::Lagged { from, to }) => self.skip_pruned(from, to)?,
                 Ok(EventItem::Ended { reason }) => return Ok(StreamEnd::ClosedByNode(reason)),
@@ -169,7 +169,7 @@ impl<'a> Subscriber<'a> {
     }
 
     /// Tries to connect once. Fails if the URL now serves another network.
-    fn connect(&self) -> Result<Result<EventSubscription<'a>, NodeError>, CliError> {
+    fn connect(&self) -> Result<Result<EventSubscription<'a>, RequestError>, CliError> {
         let status = match self.node.request(PyralogClient::node_status) {
             Ok(status) => status,
             Err(problem) => return Ok(Err(problem)),

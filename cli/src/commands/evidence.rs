@@ -1,4 +1,4 @@
-//! `pyralog evidence …`: saves, verifies and reports evidence of double-signing.
+//! `pyralog validator evidence …`: saves, verifies and reports evidence of double-signing.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ use crate::args::EvidenceCommand;
 use crate::context::Context;
 use crate::error::CliError;
 
-const WRITER: &str = "pyralog evidence save";
+const WRITER: &str = "pyralog validator evidence save";
 
 /// Evidence with all that its verification needs.
 #[derive(Serialize, Deserialize)]
@@ -96,7 +96,7 @@ fn save(height: Height, index: usize, file: &Path, context: &Context<'_>) -> Res
         0 => "evidence of double-signing".to_owned(),
         _ => format!("evidence with index {index}"),
     };
-    let evidence = *found.ok_or(CliError::NotFound { what, height })?;
+    let evidence = *found.ok_or(pyralog_sdk::Error::NotFound { what, height })?;
     let accused = evidence.accused();
     let validators = node.request(PyralogClient::validators)?.validators;
     let key = match validators

@@ -1,4 +1,4 @@
-//! `pyralog genesis fetch`: downloads the genesis document of a running network.
+//! `pyralog network genesis fetch`: downloads the genesis document of a running network.
 
 use pyralog_primitives::GenesisHash;
 use serde::Serialize;
@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::args::FetchGenesis;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::sending::fetch_genesis;
+use pyralog_sdk::queries::fetch_genesis;
 use pyralog_terminal::files::{self, Access, StagedFile};
 use pyralog_terminal::input;
 

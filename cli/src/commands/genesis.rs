@@ -1,4 +1,4 @@
-//! `pyralog genesis new|validate|hash`: creates and validates genesis documents.
+//! `pyralog network genesis new|validate|hash`: creates and validates genesis documents.
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -48,10 +48,10 @@ pub(super) fn new(args: &NewGenesis, console: &Console) -> Result<(), CliError> 
     }
     let next = match membership(args) {
         None => format!("add-validator {shown} --name NAME --key KEY --stake TOKENS"),
-        Some(_) => format!("collect {shown} FILE…    # files from `pyralog genesis gentx`"),
+        Some(_) => format!("collect {shown} FILE…    # files from `pyralog network genesis gentx`"),
     };
     console.info(format_args!(
-        "wrote {shown}. The document needs at least one validator:\n  pyralog genesis {next}"
+        "wrote {shown}. The document needs at least one validator:\n  pyralog network genesis {next}"
     ));
     Ok(console.print("", &view)?)
 }

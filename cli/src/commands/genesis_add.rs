@@ -1,4 +1,4 @@
-//! `pyralog genesis add-…`: appends entries to a genesis document.
+//! `pyralog network genesis add-…`: appends entries to a genesis document.
 //!
 //! The comments of the document are preserved. The new document is validated before it is
 //! written.
@@ -161,7 +161,7 @@ pub(super) fn collect(file: &Path, paths: &[PathBuf], console: &Console) -> Resu
     let before = read_parsable(file, console)?;
     let (mut after, mut added) = (before.clone(), Vec::new());
     for path in paths {
-        let gentx: Gentx = json_file::read(path, "pyralog genesis gentx", console)?;
+        let gentx: Gentx = json_file::read(path, "pyralog network genesis gentx", console)?;
         let name = gentx
             .name
             .as_str()
@@ -334,7 +334,7 @@ impl DocumentChange<'_> {
         console.info(format_args!("added {what} to {shown}"));
         if left > 0 {
             console.info(format_args!(
-                "the document is not valid yet; run: pyralog genesis validate {shown}"
+                "the document is not valid yet; run: pyralog network genesis validate {shown}"
             ));
         }
         Ok(console.print("", view)?)

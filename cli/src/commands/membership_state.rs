@@ -8,10 +8,10 @@ use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Height};
 
-use super::queries::decode_value;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::NodeClient;
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::queries::decode_value;
 
 /// State of the chain after its last block, as a node reports it.
 pub(super) struct MembershipState {
@@ -44,15 +44,19 @@ impl MembershipState {
         let view = self
             .node
             .request(|client| client.state(key, Some(self.height)))?;
-        view.value
+        Ok(view
+            .value
             .map(|value| decode_value(&value, what))
-            .transpose()
+            .transpose()?)
     }
 
     pub(super) fn require<T: Canonical>(&self, key: StateKey, what: &str) -> Result<T, CliError> {
-        self.find(key, what)?.ok_or_else(|| CliError::NotFound {
-            what: what.to_owned(),
-            height: self.height,
+        self.find(key, what)?.ok_or_else(|| {
+            pyralog_sdk::Error::NotFound {
+                what: what.to_owned(),
+                height: self.height,
+            }
+            .into()
         })
     }
 

@@ -1,4 +1,4 @@
-//! `pyralog monitor`: watches the record log of a running database.
+//! `pyralog audit --state`: watches the record log of a running database.
 
 use std::cell::OnceCell;
 use std::fmt::{Display, Write as _};
@@ -20,14 +20,14 @@ use tokio::runtime;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use super::audit::request_anchor;
 use super::genesis::now;
-use crate::args::MonitorDatabase;
+use crate::args::AuditDatabase;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::REQUEST_TIMEOUT;
 use crate::password;
-use crate::sql::{Client, ServerUrl};
+use pyralog_client::{Client, ServerUrl};
+use pyralog_sdk::REQUEST_TIMEOUT;
+use pyralog_sdk::queries::request_anchor;
 
 /// Time between two checks. Too low: more load. Too high: alarms come late.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
@@ -37,16 +37,16 @@ const STRING: &str = "writing to a string cannot fail";
 /// Error of a check, which has found nothing out.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MonitorError {
-    #[error("{} is not a state file of pyralog monitor; choose another path", .0.display())]
+    #[error("{} is not a state file of pyralog audit; choose another path", .0.display())]
     InvalidState(PathBuf),
     #[error(
         "the chain has no journal {0} yet: the database is not anchored, or the node is behind"
     )]
     NoJournal(Name),
     #[error("no response from {0}")]
-    NoResponse(ServerUrl),
+    NoResponse(Box<ServerUrl>),
     #[error("{0} returned an invalid tree head; use the same version of pyralog on both sides")]
-    InvalidTreeHead(ServerUrl),
+    InvalidTreeHead(Box<ServerUrl>),
 }
 
 #[derive(Serialize)]
@@ -68,10 +68,10 @@ struct CheckView {
     evidence: Vec<PathBuf>,
 }
 
-/// Configuration of `pyralog monitor`, with the cached password.
+/// Configuration of `pyralog audit --state`, with the cached password.
 struct Monitor<'a> {
     context: &'a Context<'a>,
-    args: &'a MonitorDatabase,
+    args: &'a AuditDatabase,
     genesis: Genesis,
     url: ServerUrl,
     password: OnceCell<Zeroizing<String>>,
@@ -84,7 +84,11 @@ struct Check {
     result: Result<MonitorState, Vec<MonitorProblem>>,
 }
 
-pub(super) fn run(args: &MonitorDatabase, context: &Context<'_>) -> Result<Exit, CliError> {
+pub(super) fn run(
+    args: &AuditDatabase,
+    state_file: &Path,
+    context: &Context<'_>,
+) -> Result<Exit, CliError> {
     let console = context.console;
     let monitor = Monitor {
         context,
@@ -93,7 +97,7 @@ pub(super) fn run(args: &MonitorDatabase, context: &Context<'_>) -> Result<Exit,
         url: args.url.clone().map_or_else(|| context.sql_server(), Ok)?,
         password: OnceCell::new(),
     };
-    let mut state = read_state(&args.state)?;
+    let mut state = read_state(state_file)?;
     let delay_max = Duration::from_mins(args.anchor_delay_max.into());
     let (mut last_check, mut last_error) = (Instant::now(), String::new());
     let mut is_first = true;
@@ -103,12 +107,12 @@ pub(super) fn run(args: &MonitorDatabase, context: &Context<'_>) -> Result<Exit,
                 let mut view = CheckView::new(&check, state.as_ref());
                 let Ok(new) = check.result else {
                     let earlier = state.as_ref().map(|state| &state.signed);
-                    view.evidence = save_evidence(&args.state, earlier, &check.update.signed)?;
+                    view.evidence = save_evidence(state_file, earlier, &check.update.signed)?;
                     console.clear_progress();
                     console.print(&view.text(), &view)?;
                     return Ok(Exit::Runtime);
                 };
-                StagedFile::new(&args.state, &new.encode(), Access::Default)?.replace()?;
+                StagedFile::new(state_file, &new.encode(), Access::Default)?.replace()?;
                 if is_first {
                     console.print(&view.text(), &view)?;
                 } else if !last_error.is_empty() {
@@ -123,7 +127,7 @@ pub(super) fn run(args: &MonitorDatabase, context: &Context<'_>) -> Result<Exit,
             }
             Err(error) => {
                 let text = error.to_string();
-                if args.once || last_check.elapsed() > delay_max {
+                if !args.follow || last_check.elapsed() > delay_max {
                     return Err(CliError::NotMonitored(Box::new(error)));
                 }
                 if text != last_error {
@@ -133,7 +137,7 @@ pub(super) fn run(args: &MonitorDatabase, context: &Context<'_>) -> Result<Exit,
                 }
             }
         }
-        if args.once {
+        if !args.follow {
             return Ok(Exit::Ok);
         }
         thread::sleep(CHECK_INTERVAL);
@@ -180,11 +184,11 @@ impl Monitor<'_> {
         };
         let journal = Anchor::journal_name(cluster);
         // Before the tree head, which then has at least the records of the anchor.
-        let anchored = request_anchor(&journal, &self.genesis, self.context)?;
+        let anchored = request_anchor(&journal, &self.genesis, &self.context.node()?)?;
         let anchored = anchored.ok_or(MonitorError::NoJournal(journal))?;
         let update = self.request_tree_head([known, anchored.anchor.count])?;
         let delay_max = DurationMs::new(u64::from(self.args.anchor_delay_max) * 60 * 1_000);
-        let result = MonitorState::check(earlier, &update, &anchored, (now(), delay_max));
+        let result = MonitorState::check(earlier, &update, &anchored, now(), delay_max);
         Ok(Check {
             update,
             anchored,
@@ -198,25 +202,23 @@ impl Monitor<'_> {
         let [first, second] = earlier;
         let statement = format!("SELECT tree_head({first}, {second})");
         let rows = async {
-            let mut client = Client::connect(&self.url, &|| self.password()).await?;
+            let mut client =
+                Client::connect_with(&self.url.clone().into(), &|| self.password(), &[]).await?;
             let rows = client.query(&statement).await?;
             client.close().await;
             Ok::<_, CliError>(rows)
         };
         let rows = async { timeout(REQUEST_TIMEOUT, rows).await };
         let rows = runtime.map_err(CliError::Runtime)?.block_on(rows);
-        let rows = rows.map_err(|_| MonitorError::NoResponse(self.url.clone()))??;
+        let rows = rows.map_err(|_| MonitorError::NoResponse(Box::new(self.url.clone())))??;
         let value = rows.into_iter().flatten().next().flatten();
         let update = value.and_then(|hex| decode_hex(hex.strip_prefix("\\x")?).ok());
         let update = update.and_then(|bytes| TreeHeadUpdate::decode(&bytes).ok());
-        Ok(update.ok_or_else(|| MonitorError::InvalidTreeHead(self.url.clone()))?)
+        Ok(update.ok_or_else(|| MonitorError::InvalidTreeHead(Box::new(self.url.clone())))?)
     }
 
     /// Returns the password, for which it prompts once.
     fn password(&self) -> Result<Zeroizing<String>, CliError> {
-        if let Some(password) = &self.url.password {
-            return Ok((*password.0).clone());
-        }
         if let Some(password) = self.password.get() {
             return Ok(password.clone());
         }

@@ -78,6 +78,8 @@ pub(super) fn run(verb: &NetworkCommand, context: &Context<'_>) -> Result<Exit, 
                 .console
                 .print(&format_table(&rows.collect::<Vec<_>>()), &members)?;
         }
+        NetworkCommand::Genesis(verb) => super::run_genesis(verb, context)?,
+        NetworkCommand::Explain { genesis } => super::consensus::explain(genesis, context.console)?,
         NetworkCommand::Doctor => return doctor(context),
     }
     Ok(Exit::Ok)
@@ -167,10 +169,11 @@ fn config(address: SocketAddr) -> String {
     let [rpc, metrics, sql] = [26657, 26660, 25432].map(|port| SocketAddr::new(local, port));
     format!(
         "# `pyralog-node config show` prints all settings.\n\n\
+         [node]\nroles = [\"network\", \"pyramid\"]\n\n\
          [p2p]\nlisten = \"{listen}\"\nallow_private_addresses = true\n\n\
          [rpc]\nlisten = \"{rpc}\"\n\n\
          [metrics]\nlisten = \"{metrics}\"\n\n\
-         [database]\nenabled = true\nlisten = \"{sql}\"\nanchor_interval = \"0s\"\n"
+         [database]\nlisten = \"{sql}\"\nanchor_interval = \"0s\"\n"
     )
 }
 

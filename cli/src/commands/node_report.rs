@@ -9,7 +9,7 @@ use pyralog_primitives::{Address, Height, TimestampMs};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::node::{NodeClient, NodeError};
+use pyralog_sdk::{NodeClient, RequestError};
 
 /// Number of concurrent requests. Too low: many validators take long over a slow link. Too high: connections.
 const REQUEST_COUNT_MAX: usize = 8;
@@ -43,7 +43,7 @@ pub(super) struct BlockSummary {
 }
 
 impl NodeReport {
-    pub(super) fn fetch(node: &NodeClient) -> Result<Self, NodeError> {
+    pub(super) fn fetch(node: &NodeClient) -> Result<Self, RequestError> {
         let status = node.request(PyralogClient::node_status)?;
         let peers = node.request(PyralogClient::peers)?;
         let views = node.request(PyralogClient::validators)?.validators;
@@ -89,7 +89,7 @@ pub(super) fn read_blocks(
     node: &NodeClient,
     before: u64,
     count: u64,
-) -> Result<Vec<BlockSummary>, NodeError> {
+) -> Result<Vec<BlockSummary>, RequestError> {
     let query = format!(
         "{{ blocks(before: \"{before}\", limit: {count}) {{ height time proposer transactions: transactionCount }} }}"
     );

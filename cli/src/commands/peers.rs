@@ -1,4 +1,4 @@
-//! `pyralog peers list|ban|unban|add`.
+//! `pyralog node peers list|ban|unban|add`.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! `pyralog proof save …`: writes a proof that anyone can verify with the genesis
+//! `pyralog prove …`: writes a proof that anyone can verify with the genesis
 //! document.
 
 use std::path::Path;
@@ -8,7 +8,6 @@ use pyralog_api::{PyralogClient, RpcErrorKind, Subject};
 use pyralog_primitives::chain_proof::{ChainProof, Claim};
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::state_proof::StateProof;
 use pyralog_primitives::{Height, SignedTransactionId};
 use serde::Serialize;
 
@@ -16,8 +15,9 @@ use super::claim;
 use crate::args::{ProofSubject, ProofTarget};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::{NodeClient, NodeError};
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
+use pyralog_sdk::queries::is_about;
+use pyralog_sdk::{NodeClient, RequestError};
 use pyralog_terminal::files::{self, Access, StagedFile};
 use pyralog_terminal::input;
 
@@ -41,7 +41,7 @@ pub(super) fn save(subject: &ProofSubject, context: &Context<'_>) -> Result<(), 
     let node = context.node()?;
     let proof = fetch(&node, &subject, target.timeout, context)?;
     if !is_about(&proof, &subject, &node)? {
-        return Err(CliError::ProofMismatch);
+        return Err(pyralog_sdk::Error::ProofMismatch.into());
     }
     write(&proof, target, context)
 }
@@ -117,7 +117,7 @@ fn resolve_subject<'a>(
 ///
 /// A header commits to the state before its own block. So the state after the last block has
 /// no proof yet; without transactions in it, the state before it is the same.
-fn min_header_height(node: &NodeClient, subject: &Subject) -> Result<Height, NodeError> {
+fn min_header_height(node: &NodeClient, subject: &Subject) -> Result<Height, RequestError> {
     if !matches!(
         subject,
         Subject::State { .. } | Subject::JournalEntry { .. }
@@ -139,14 +139,14 @@ pub(super) fn fetch(
     subject: &Subject,
     timeout: Timeout,
     context: &Context<'_>,
-) -> Result<ChainProof, NodeError> {
+) -> Result<ChainProof, RequestError> {
     let begun = Instant::now();
     let height_min = min_header_height(node, subject)?;
     loop {
         let answer = node.request(|client| client.prove(subject.clone()));
         let is_early = match &answer {
             Ok(proof) => proof.0.header.height < height_min,
-            Err(NodeError::Rpc(error)) => error.kind == RpcErrorKind::NotCommitted,
+            Err(RequestError::Rpc(error)) => error.kind == RpcErrorKind::NotCommitted,
             Err(_) => false,
         };
         if !is_early || begun.elapsed() + POLL_INTERVAL > timeout.get() {
@@ -167,55 +167,6 @@ pub(super) fn fetch(
     }
 }
 
-/// Reports whether a proof is about the requested subject. It does not verify the proof:
-/// the user of the file does that, with a trusted genesis document.
-pub(super) fn is_about(
-    proof: &ChainProof,
-    subject: &Subject,
-    node: &NodeClient,
-) -> Result<bool, NodeError> {
-    let is_key = |proof: &StateProof, key: &StateKey| *proof.key == *key.encode();
-    Ok(match (&proof.claim, subject) {
-        (Claim::State { proof }, Subject::State { key }) => is_key(proof, key),
-        (Claim::Receipt { receipt, .. }, Subject::Receipt { transaction }) => {
-            receipt.transaction == *transaction
-        }
-        (
-            Claim::Transaction {
-                transaction: signed,
-                ..
-            },
-            Subject::Transaction { transaction },
-        ) => {
-            // The claim contains the signed id, which depends on the signature.
-            let block = node.request(|client| client.block(Some(proof.header.height)))?;
-            let mut all = block.block.transactions.iter();
-            all.any(|one| one.id() == *transaction && one.signed_id() == *signed)
-        }
-        (
-            Claim::Event {
-                event_place,
-                receipt,
-                ..
-            },
-            Subject::Event { transaction, event },
-        ) => receipt.transaction == *transaction && event_place.index == *event,
-        (
-            Claim::JournalEntry { place, journal, .. },
-            Subject::JournalEntry {
-                journal: name,
-                index,
-            },
-        ) => {
-            let key = StateKey::Journal {
-                journal: name.clone(),
-            };
-            is_key(journal, &key) && place.index == *index
-        }
-        _ => false,
-    })
-}
-
 fn write(proof: &ChainProof, target: &ProofTarget, context: &Context<'_>) -> Result<(), CliError> {
     let bytes = proof.encode();
     if input::is_stdin(&target.file) {
@@ -226,7 +177,7 @@ fn write(proof: &ChainProof, target: &ProofTarget, context: &Context<'_>) -> Res
     let height = proof.header.height;
     context.console.info(format_args!(
         "wrote {shown}, with the header of height {height}; to verify it: \
-         pyralog light verify {shown} --genesis FILE"
+         pyralog verify {shown} --genesis FILE"
     ));
     let signed_transaction = match &proof.claim {
         Claim::Transaction { transaction, .. } => Some(*transaction),

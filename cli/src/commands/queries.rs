@@ -1,19 +1,16 @@
 //! `pyralog query …`: queries the chain.
 
-use pyralog_api::{
-    AccountView, BlockView, EntriesView, PyralogClient, StateView, StatementView, ValidatorsView,
-};
+use pyralog_api::{AccountView, BlockView, EntriesView, PyralogClient, StateView, ValidatorsView};
 use pyralog_chain::verified_log::VerifiedLog;
 use pyralog_genesis::format_time;
 use pyralog_primitives::action::{Name, VALUE_BYTES_MAX, Writers};
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::{Bytes, Canonical};
+use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::state::{
     AccountState, JournalState, MissedBlocksState, NotarizationState, StateKey,
 };
 use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::transaction::Transaction;
-use pyralog_primitives::zk::StatementId;
 use pyralog_primitives::{Address, Amount, Height};
 use serde::Serialize;
 
@@ -24,8 +21,8 @@ use crate::args::{
 use crate::context::Context;
 use crate::describe::{key_text, receipt_rows, sanitize, value_preview, value_text};
 use crate::error::CliError;
-use crate::node::NodeClient;
 use crate::payload::PayloadSource;
+use pyralog_sdk::queries::{decode_value, fetch_value};
 use pyralog_terminal::format_table;
 use pyralog_terminal::{Row, format_rows};
 
@@ -42,6 +39,7 @@ pub(super) fn run(verb: &QueryCommand, context: &Context<'_>) -> Result<(), CliE
         QueryCommand::Receipt(args) => query_receipt(args, context),
         QueryCommand::Validators => query_validators(context),
         QueryCommand::VerifiedLog { log } => query_verified_log(log, context),
+        QueryCommand::Events(args) => super::events::subscribe(args, context),
         QueryCommand::Statements => query_statements(context),
         QueryCommand::Abci {
             data,
@@ -123,51 +121,12 @@ fn query_state(key: StateKey, at: AtHeight, context: &Context<'_>) -> Result<Sta
 /// Returns the value; fails if the key does not exist.
 fn require_value<'a>(view: &'a StateView, what: &str) -> Result<&'a [u8], CliError> {
     let value = view.value.as_deref();
-    value.ok_or_else(|| CliError::NotFound {
-        what: what.to_owned(),
-        height: view.height,
-    })
-}
-
-pub(super) fn decode_value<T: Canonical>(bytes: &[u8], what: &str) -> Result<T, CliError> {
-    T::decode(bytes).map_err(|problem| CliError::InvalidResponse {
-        what: what.to_owned(),
-        problem,
-    })
-}
-
-/// Returns the latest value of a key; fails if it does not exist. `what` names it without an article.
-pub(super) fn fetch_value<T: Canonical>(
-    node: &NodeClient,
-    key: StateKey,
-    what: &str,
-) -> Result<T, CliError> {
-    let view = node.request(|client| client.state(key, None))?;
-    let value = view.value.ok_or_else(|| CliError::NotFound {
-        what: what.to_owned(),
-        height: view.height,
-    })?;
-    decode_value(&value, what)
-}
-
-/// Returns the registered statement with the highest id of those that match.
-pub(super) fn find_statement(
-    node: &NodeClient,
-    what: &str,
-    is_match: impl Fn(&StatementView) -> bool,
-) -> Result<StatementView, CliError> {
-    let statements = node.request(PyralogClient::statements)?.statements;
-    let found = statements.into_iter().rfind(is_match);
-    found.ok_or_else(|| CliError::NoStatement(what.to_owned()))
-}
-
-/// Returns a registered statement.
-pub(super) fn fetch_statement(
-    node: &NodeClient,
-    id: StatementId,
-) -> Result<StatementView, CliError> {
-    find_statement(node, &format!("statement {id}"), |statement| {
-        statement.id == id
+    value.ok_or_else(|| {
+        pyralog_sdk::Error::NotFound {
+            what: what.to_owned(),
+            height: view.height,
+        }
+        .into()
     })
 }
 

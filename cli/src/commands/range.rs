@@ -1,4 +1,4 @@
-//! `pyralog proof range`: proves bounds of a hidden column. `light verify` verifies the file.
+//! `pyralog prove range`: proves bounds of a hidden column. `verify` verifies the file.
 //!
 //! ```text
 //! file = "PYRRNG" │ version 1 (u16) │ proof of a row │ field (u16) │ min, max (i64) │ Groth16 proof
@@ -31,7 +31,7 @@ use crate::args::ProveRange;
 use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::proof_file_error::ProofFileError;
-use crate::proving_key::ProvingKey;
+use pyralog_sdk::proving_key::ProvingKey;
 
 const MAGIC: [u8; 8] = *b"PYRRNG\x01\x00";
 
@@ -39,7 +39,7 @@ const MAGIC: [u8; 8] = *b"PYRRNG\x01\x00";
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RangeError {
     #[error(
-        "{0} is not a proof of one version of a row; write it with `pyralog prove`, without --history"
+        "{0} is not a proof of one version of a row; write it with `pyralog prove row`, without --history"
     )]
     NotOneVersion(String),
     #[error("the proof does not show a value of the column '{0}'; it is unknown, hidden or NULL")]
@@ -57,7 +57,7 @@ pub(crate) enum RangeError {
     #[error("--min is above --max")]
     EmptyRange,
     #[error(
-        "{0} has a range already, and a file has only one; pass the proof that `pyralog prove` has written"
+        "{0} has a range already, and a file has only one; pass the proof that `pyralog prove row` has written"
     )]
     HasRange(String),
     #[error("a range proof of this network needs the key of a ceremony; pass --verifying-key")]
@@ -216,8 +216,14 @@ pub(super) fn prove(args: &ProveRange, console: &Console) -> Result<(), CliError
         .range()
         .inputs()
         .map(|input| encode_field(input.get()));
-    let proof =
-        ProvingKey::new(DevCircuit::ColumnRange, &args.proving_key).prove(circuit, console)?;
+    let proof = crate::proving_key::prove(
+        &ProvingKey::new(
+            DevCircuit::ColumnRange,
+            args.proving_key.proving_key.as_deref(),
+        ),
+        circuit,
+        console,
+    )?;
 
     let hidden = DisclosedField::Hidden(shown.hash());
     row.records.as_mut_slice()[0].record.fields.as_mut_slice()[usize::from(field)] = hidden;
@@ -241,7 +247,7 @@ pub(super) fn prove(args: &ProveRange, console: &Console) -> Result<(), CliError
     }
     let shown = args.file.display().to_string();
     console.info(format_args!(
-        "wrote {shown}; to verify it: pyralog light verify {shown} --genesis FILE"
+        "wrote {shown}; to verify it: pyralog verify {shown} --genesis FILE"
     ));
     Ok(console.print("", &json!({ "file": shown }))?)
 }

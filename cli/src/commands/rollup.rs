@@ -1,59 +1,52 @@
-//! `pyralog rollup …`
+//! `pyralog zk rollup …`
 //!
 //! Failure model: the sequencer is untrusted. A payment counts as settled only when the node shows it in a
 //! batch on the chain. A node that lies can show wrong balances, but cannot redirect a payment.
 
 mod batches;
 mod payment;
-mod sequencer;
 
-use pyralog_api::{PyralogClient, StatementView};
-use pyralog_chain::rollup::{PriorityRequest, RollupState};
+use pyralog_api::PyralogClient;
+use pyralog_chain::rollup::PriorityRequest;
 use pyralog_genesis::{format_period, format_time};
-use pyralog_primitives::action::{Action, Name};
+use pyralog_primitives::action::Name;
 use pyralog_primitives::rollup::RollupAction;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::{Address, Amount, GenesisHash, LeafIndex, RollupAccountId};
-use pyralog_rollup::{BatchError, InvalidState, RollupReplica, RollupReplicaUpdate};
+use pyralog_primitives::{Address, Amount, LeafIndex, RollupAccountId};
+use pyralog_rollup::{BatchError, InvalidState, RollupReplica};
 use pyralog_terminal::format_table;
-use pyralog_zk::rollup::{RollupSigner, RollupSystem, TransitionError};
+use pyralog_zk::rollup::{RollupSigner, TransitionError};
 use serde_json::json;
 
-use super::queries::{fetch_statement, fetch_value, find_statement};
 use super::transactions::{send, send_all};
-use crate::args::{RequestOptions, RollupCommand, RollupKind};
+use crate::args::{RequestOptions, RollupCommand};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::NodeClient;
 use crate::sending::Signer;
-use crate::timeout::Timeout;
+use pyralog_sdk::Timeout;
+use pyralog_sdk::queries::{fetch_value, find_statement};
+use pyralog_sdk::rollup::{Rollup, action};
 
 /// Error of a rollup command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RollupError {
-    #[error("{0} has no account in this rollup; its owner must run `pyralog rollup register`")]
+    #[error("{0} has no account in this rollup; its owner must run `pyralog zk rollup register`")]
     NotRegistered(Address),
     #[error(
-        "the rollup account of {0} is registered with a different key than the derived one; use `pyralog rollup force-withdraw`"
+        "the rollup account of {0} is registered with a different key than the derived one; use `pyralog zk rollup force-withdraw`"
     )]
     KeyMismatch(Address),
-    #[error("the sequencer of this rollup is {0}; pass its key with --from")]
-    NotSequencer(Address),
     #[error("the sequencer has until {0} to process the oldest request; retry then")]
     NotOverdue(String),
     #[error(
         "each deposit and forced withdrawal in this rollup costs {fee} tokens, above the limit of {max}; to accept that, raise --request-fee-max"
     )]
     RequestFeeTooHigh { fee: Amount, max: Amount },
-    #[error(
-        "pass --fee-min: the sequencer pays for each batch, so free transactions would drain its account"
-    )]
-    NeedsFeeMin,
     #[error("amount and fee must be below 2^62 units")]
     OutOfRange,
     #[error(
         "the sequencer rejects the transaction: {0}
-It can still include the signed transaction, so check `pyralog rollup balance` before you pay again"
+It can still include the signed transaction, so check `pyralog zk rollup balance` before you pay again"
     )]
     Rejected(String),
     #[error(
@@ -62,8 +55,8 @@ It can still include the signed transaction, so check `pyralog rollup balance` b
     Replaced,
     #[error(
         "the transaction is not settled after {waited}: {status}
-It may settle later, so check `pyralog rollup balance` before you pay again. To exit without the sequencer, \
-         run `pyralog rollup force-withdraw`"
+It may settle later, so check `pyralog zk rollup balance` before you pay again. To exit without the sequencer, \
+         run `pyralog zk rollup force-withdraw`"
     )]
     Timeout { waited: Timeout, status: String },
     #[error(transparent)]
@@ -101,7 +94,6 @@ pub(super) fn run(verb: &RollupCommand, context: &Context<'_>) -> Result<(), Cli
             };
             send(action(rollup, create), None, sending, context)
         }
-        RollupCommand::Sequencer(args) => sequencer::run(args, context),
         RollupCommand::Register { rollup, sending } => {
             register_and_deposit(rollup, None, sending, context)
         }
@@ -117,7 +109,7 @@ pub(super) fn run(verb: &RollupCommand, context: &Context<'_>) -> Result<(), Cli
         } => payment::pay(rollup, Some(to), payment, context),
         RollupCommand::Withdraw { rollup, payment } => payment::pay(rollup, None, payment, context),
         RollupCommand::ForceWithdraw { rollup, sending } => {
-            Rollup::open(rollup, context)?.check_request_fee(sending)?;
+            check_request_fee(&Rollup::open(context.node()?, rollup)?, sending)?;
             send(
                 action(rollup, RollupAction::ForceWithdrawal),
                 None,
@@ -127,7 +119,7 @@ pub(super) fn run(verb: &RollupCommand, context: &Context<'_>) -> Result<(), Cli
         }
         RollupCommand::Settle(args) => batches::settle(args, context),
         RollupCommand::Balance { rollup, owner } => {
-            let replica = Rollup::open(rollup, context)?.replicate()?;
+            let replica = Rollup::open(context.node()?, rollup)?.replicate()?;
             let id = account_id(&replica, owner.address(|| context.keyring())?)?;
             let (balance, nonce) = (replica.account(id).balance(), replica.account(id).nonce());
             let pending = replica
@@ -145,14 +137,7 @@ pub(super) fn run(verb: &RollupCommand, context: &Context<'_>) -> Result<(), Cli
             let view = json!({ "balance": balance, "account": id, "nonce": nonce, "pending_requests": pending });
             Ok(context.console.print(&text, &view)?)
         }
-        RollupCommand::Show { rollup } => Rollup::open(rollup, context)?.show(context),
-    }
-}
-
-fn action(rollup: &Name, action: RollupAction) -> Action {
-    Action::Rollup {
-        rollup: rollup.clone(),
-        action: Box::new(action),
+        RollupCommand::Show { rollup } => show(&Rollup::open(context.node()?, rollup)?, context),
     }
 }
 
@@ -166,8 +151,8 @@ fn register_and_deposit(
     options: &RequestOptions,
     context: &Context<'_>,
 ) -> Result<(), CliError> {
-    let (rollup, sending) = (Rollup::open(name, context)?, &options.transaction);
-    rollup.check_request_fee(options)?;
+    let (rollup, sending) = (Rollup::open(context.node()?, name)?, &options.transaction);
+    check_request_fee(&rollup, options)?;
     let key = Signer::find(&sending.from, || context.keyring())?
         .unlock(sending.password_file(), context.console)?;
     let id_key = StateKey::RollupAccountId {
@@ -191,105 +176,52 @@ fn register_and_deposit(
     send_all(actions, None, Some(key), sending, context)
 }
 
-/// Rollup, as a node reports it.
-struct Rollup {
-    node: NodeClient,
-    genesis: GenesisHash,
-    name: Name,
-    state: RollupState,
-    statement: StatementView,
-    system: RollupSystem,
+/// Checks the fee before the user signs. It cannot change afterwards.
+fn check_request_fee(rollup: &Rollup, options: &RequestOptions) -> Result<(), RollupError> {
+    let (fee, max) = (rollup.state.request_fee, options.request_fee_max);
+    if fee > max {
+        return Err(RollupError::RequestFeeTooHigh { fee, max });
+    }
+    Ok(())
 }
 
-impl Rollup {
-    fn open(name: &Name, context: &Context<'_>) -> Result<Self, CliError> {
-        let node = context.node()?;
-        let key = StateKey::Rollup {
-            rollup: name.clone(),
-        };
-        let state: RollupState = fetch_value(&node, key, &format!("rollup '{name}'"))?;
-        let id = state.statement;
-        let statement = fetch_statement(&node, id)?;
-        let system = if statement.kind == RollupKind::Snark.relation_kind() {
-            RollupSystem::Snark
-        } else {
-            RollupSystem::Stark
-        };
-        let genesis = node.request(PyralogClient::node_status)?.genesis;
-        Ok(Self {
-            node,
-            genesis,
-            name: name.clone(),
-            state,
-            statement,
-            system,
-        })
-    }
-
-    /// Rebuilds the accounts from all batches.
-    fn replicate(&self) -> Result<RollupReplica, CliError> {
-        let mut replica =
-            RollupReplica::new(self.genesis, self.name.clone(), self.system, self.state);
-        replica.apply(&self.fetch_update(replica.state())?)?;
-        Ok(replica)
-    }
-
-    fn fetch_update(&self, known: &RollupState) -> Result<RollupReplicaUpdate, CliError> {
-        RollupReplicaUpdate::fetch(&self.name, known, |key| {
-            Ok(self
-                .node
-                .request_with_backoff(|client| client.state(key.clone(), None))?
-                .value)
-        })
-    }
-
-    /// Checks the fee before the user signs. It cannot change afterwards.
-    fn check_request_fee(&self, options: &RequestOptions) -> Result<(), RollupError> {
-        let (fee, max) = (self.state.request_fee, options.request_fee_max);
-        if fee > max {
-            return Err(RollupError::RequestFeeTooHigh { fee, max });
+fn show(rollup: &Rollup, context: &Context<'_>) -> Result<(), CliError> {
+    let state = &rollup.state;
+    let pending = match state
+        .request_count
+        .get()
+        .saturating_sub(state.processed_count.get())
+    {
+        0 => "0".to_owned(),
+        count => {
+            let index = LeafIndex::new(state.processed_count.get());
+            let key = StateKey::RollupRequest {
+                rollup: rollup.name.clone(),
+                index,
+            };
+            let oldest: PriorityRequest = fetch_value(&rollup.node, key, "request")?;
+            format!(
+                "{count}, the oldest due at {}",
+                format_time(oldest.deadline)
+            )
         }
-        Ok(())
-    }
-
-    fn show(&self, context: &Context<'_>) -> Result<(), CliError> {
-        let state = &self.state;
-        let pending = match state
-            .request_count
-            .get()
-            .saturating_sub(state.processed_count.get())
-        {
-            0 => "0".to_owned(),
-            count => {
-                let index = LeafIndex::new(state.processed_count.get());
-                let key = StateKey::RollupRequest {
-                    rollup: self.name.clone(),
-                    index,
-                };
-                let oldest: PriorityRequest = fetch_value(&self.node, key, "request")?;
-                format!(
-                    "{count}, the oldest due at {}",
-                    format_time(oldest.deadline)
-                )
-            }
-        };
-        let text = format_table(&[
-            (
-                "statement",
-                &format!(
-                    "{} ({})",
-                    state.statement,
-                    crate::describe::sanitize(&self.statement.kind)
-                ),
+    };
+    let text = format_table(&[
+        (
+            "statement",
+            &format!(
+                "{} ({})",
+                state.statement,
+                crate::describe::sanitize(&rollup.statement.kind)
             ),
-            ("sequencer", &state.sequencer),
-            ("inclusion delay", &format_period(state.inclusion_delay)),
-            ("request fee", &format!("{} tokens", state.request_fee)),
-            ("locked", &format!("{} tokens", state.balance)),
-            ("accounts", &state.account_count),
-            ("batches", &state.batch_count),
-            ("pending requests", &pending),
-        ]);
-        Ok(context.console.print(&text, state)?)
-    }
+        ),
+        ("sequencer", &state.sequencer),
+        ("inclusion delay", &format_period(state.inclusion_delay)),
+        ("request fee", &format!("{} tokens", state.request_fee)),
+        ("locked", &format!("{} tokens", state.balance)),
+        ("accounts", &state.account_count),
+        ("batches", &state.batch_count),
+        ("pending requests", &pending),
+    ]);
+    Ok(context.console.print(&text, state)?)
 }

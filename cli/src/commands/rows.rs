@@ -1,11 +1,11 @@
-//! `pyralog prove`: downloads the proof of a row. `light verify` verifies it.
+//! `pyralog prove row`: downloads the proof of a row. `verify` verifies it.
 
 use std::fmt::Write as _;
 
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::codec::Canonical as _;
-use pyralog_primitives::text::{decode_hex, encode_hex};
-use pyralog_primitives::{Address, GenesisHash, Height, LeafCount, LeafIndex, TimestampMs};
+use pyralog_primitives::text::encode_hex;
+use pyralog_primitives::{Address, GenesisHash, Height, LeafIndex, TimestampMs};
 use pyralog_records::{Operation, ProvedRow, ProvedValue, ProvedVersion, RowProof};
 use pyralog_terminal::format_rows;
 use pyralog_types::cell_text;
@@ -13,23 +13,21 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::runtime;
 
-use super::light::WorkView;
 use super::proofs::write_file;
 use super::shared;
+use super::verify::WorkView;
 use crate::args::ProveRow;
 use crate::context::Context;
 use crate::describe::{HEX_PREFIX, sanitize, value_preview};
 use crate::error::CliError;
 use crate::proof_file_error::ProofFileError;
-use crate::sql::Client;
+use pyralog_sdk::rows::{RowRequest, query_proof};
 use pyralog_terminal::{format_table, input};
 
 /// Reason why writing text into memory succeeds.
 const STRING: &str = "writing to a string cannot fail";
 /// Start of the names of dropped columns.
 pub(super) const DROPPED: &str = "........pg.dropped.";
-/// SQLSTATE of `prove` if no anchor covers the record yet.
-const NOT_ANCHORED: &str = "55000";
 
 #[derive(Serialize)]
 struct SavedView {
@@ -51,7 +49,7 @@ pub(super) fn prove(args: &ProveRow, context: &Context<'_>) -> Result<(), CliErr
     write_file(&proof, &args.file, args.force)?;
     let shown = args.file.display();
     context.console.info(format_args!(
-        "wrote {shown}; to verify it: pyralog light verify {shown} --genesis FILE"
+        "wrote {shown}; to verify it: pyralog verify {shown} --genesis FILE"
     ));
     let view = SavedView {
         file: shown.to_string(),
@@ -88,70 +86,8 @@ async fn request_proof(
     let proof = query_proof(&mut client, &request, on_wait).await;
     context.console.clear_progress();
     client.close().await;
-    proof.map(|(record, proof)| (Some(record), proof))
-}
-
-/// Row to prove, with the options of `pyralog prove`.
-pub(super) struct RowRequest<'a> {
-    pub(super) table: &'a String,
-    pub(super) key: &'a [String],
-    pub(super) columns: &'a [String],
-    pub(super) version: Option<LeafCount>,
-    pub(super) history: bool,
-    pub(super) current: bool,
-}
-
-/// Returns the number of a row's record and its proof. Calls `on_wait` if the record must be anchored first.
-pub(super) async fn query_proof(
-    client: &mut Client,
-    args: &RowRequest<'_>,
-    on_wait: impl FnOnce(),
-) -> Result<(u64, Vec<u8>), CliError> {
-    let arguments = [args.table].into_iter().chain(args.key);
-    let arguments: Vec<String> = arguments.map(|text| literal(text)).collect();
-    let until = args
-        .version
-        .map(|version| format!(" WHERE _version <= {version}"));
-    let find = format!(
-        "SELECT max(_record) FROM history({}){}",
-        arguments.join(", "),
-        until.unwrap_or_default()
-    );
-    let record = single(client.query(&find).await?);
-    let record: Option<u64> = record.and_then(|record| record.parse().ok());
-    let record = record.ok_or_else(|| CliError::NoSuchRow {
-        table: args.table.clone(),
-    })?;
-    let columns: Vec<String> = args.columns.iter().map(|name| literal(name)).collect();
-    let columns = if columns.is_empty() {
-        "NULL".to_owned()
-    } else {
-        format!("ARRAY[{}]", columns.join(", "))
-    };
-    let prove = format!(
-        "SELECT prove({record}, {columns}, {}, {})",
-        args.history, args.current
-    );
-    let proof = match client.query(&prove).await {
-        Err(CliError::Statement { code, .. }) if code == NOT_ANCHORED => {
-            on_wait();
-            client.query("SELECT anchor()").await?;
-            client.query(&prove).await?
-        }
-        proof => proof?,
-    };
-    let proof = single(proof).and_then(|hex| decode_hex(hex.strip_prefix("\\x")?).ok());
-    Ok((record, proof.ok_or(CliError::ProofMismatch)?))
-}
-
-/// Returns the value of a result with one row and one column.
-pub(super) fn single(rows: Vec<Vec<Option<String>>>) -> Option<String> {
-    rows.into_iter().next()?.into_iter().next()?
-}
-
-/// Returns a text as an SQL literal.
-pub(super) fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
+    let (record, proof) = proof?;
+    Ok((Some(record), proof))
 }
 
 /// Returns a name so that it cannot be taken for a line of this program.

@@ -1,6 +1,4 @@
-//! Shared databases in `prove`, `light verify`, `changes` and `tx sql`.
-
-use std::path::PathBuf;
+//! Shared databases in `prove`, `verify`, `changes` and `tx sql`.
 
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
@@ -14,15 +12,15 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::runtime;
 
-use super::light::WorkView;
-use super::rows::{DROPPED, literal, quoted_name, single, value_json, value_text};
+use super::rows::{DROPPED, quoted_name, value_json, value_text};
+use super::verify::WorkView;
 use crate::args::{ProveRow, SqlServer};
 use crate::context::Context;
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::password;
 use crate::proof_file_error::ProofFileError;
-use crate::sql::{Client, ServerUrl};
+use pyralog_client::{Client, ServerUrl};
+use pyralog_sdk::rows::{literal, single};
 
 /// SQLSTATE of a connection to a database that does not exist.
 const UNKNOWN_DATABASE: &str = "3D000";
@@ -33,19 +31,6 @@ pub(super) struct TableConnection {
     /// Name of the table in this database.
     pub(super) name: String,
     pub(super) is_shared: bool,
-}
-
-async fn connect(
-    url: &ServerUrl,
-    password_file: Option<&PathBuf>,
-    settings: &[(&str, &str)],
-    context: &Context<'_>,
-) -> Result<Client, CliError> {
-    let password = || match &url.password {
-        Some(password) => Ok((*password.0).clone()),
-        None => password::get_for_server(context.console, password_file, &url.user),
-    };
-    Client::connect_with(url, &password, settings).await
 }
 
 /// Connects to the database of a table. If the selected database has no such table, the first part of the name
@@ -60,7 +45,7 @@ pub(super) async fn connect_to_table(
         .clone()
         .map_or_else(|| context.sql_server(), Ok)?;
     let password_file = server.password_file.as_ref();
-    let (mut client, mut name) = (connect(&url, password_file, &[], context).await?, table);
+    let (mut client, mut name) = (context.connect_sql(&url, password_file, &[]).await?, table);
     if let Some((database, rest)) = table.split_once('.')
         && client
             .query(&format!("SELECT to_regclass({})", literal(table)))
@@ -73,12 +58,14 @@ pub(super) async fn connect_to_table(
             database: database.to_owned(),
             ..url
         };
-        match connect(&url, password_file, &[], context).await {
+        match context.connect_sql(&url, password_file, &[]).await {
             Ok(shared) => {
                 std::mem::replace(&mut client, shared).close().await;
                 name = rest;
             }
-            Err(CliError::Statement { code, .. }) if code == UNKNOWN_DATABASE => {}
+            Err(CliError::Sdk(pyralog_sdk::Error::Sql(
+                pyralog_client::ClientError::LoginRefused { code, .. },
+            ))) if code == UNKNOWN_DATABASE => {}
             Err(error) => return Err(error),
         }
     }
@@ -140,9 +127,10 @@ pub(super) async fn query_proof(
         disclosed.join(", "),
         conditions.join(" AND ")
     );
-    let proof = single(table.client.query(&prove).await?).ok_or_else(|| CliError::NoSuchRow {
-        table: args.table.clone(),
-    })?;
+    let proof =
+        single(table.client.query(&prove).await?).ok_or_else(|| pyralog_sdk::Error::NoSuchRow {
+            table: args.table.clone(),
+        })?;
     let proof = proof
         .strip_prefix("\\x")
         .and_then(|hex| decode_hex(hex).ok());
@@ -163,18 +151,14 @@ pub(super) fn prepare_action(
         ..url
     };
     let prepare = async {
-        let mut client = connect(
-            &url,
-            None,
-            &[("pyralog.account", &account.to_string())],
-            context,
-        )
-        .await?;
+        let mut client = context
+            .connect_sql(&url, None, &[("pyralog.account", &account.to_string())])
+            .await?;
         client.query("BEGIN").await?;
         client.query(statements).await?;
         let shown = client.query("SHOW pyralog.command").await;
         client.close().await;
-        shown
+        Ok::<_, CliError>(shown?)
     };
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     let shown = single(runtime.map_err(CliError::Runtime)?.block_on(prepare)?);

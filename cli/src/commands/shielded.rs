@@ -1,4 +1,4 @@
-//! `pyralog shielded …`: the wallet of the shielded pool.
+//! `pyralog zk shielded …`: the wallet of the shielded pool.
 //!
 //! Invariants:
 //! - a scan downloads all actions, never a single note or nullifier; only `shield` reveals the
@@ -41,7 +41,6 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::proofs;
-use super::queries::decode_value;
 use super::transactions::send;
 use crate::account_ref::AccountRef;
 use crate::args::{
@@ -51,12 +50,14 @@ use crate::args::{
 use crate::context::Context;
 use crate::describe::status_rows;
 use crate::error::CliError;
-use crate::node::NodeClient;
 use crate::password;
 use crate::proof_file_error::ProofFileError;
-use crate::proving_key::ProvingKey;
-use crate::randomness::system_rng;
-use crate::sending::{Network, SendError, Signer, WaitOptions, check_outcome, submit, wait};
+use crate::sending::{Network, Signer, wait};
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::proving_key::ProvingKey;
+use pyralog_sdk::queries::decode_value;
+use pyralog_sdk::sending::{SendError, WaitOptions, check_outcome, submit};
+use pyralog_sdk::system_rng;
 
 /// Lifetime of a transfer. It is the same for all, so that it does not identify a wallet.
 const VALID_FOR: BlockCount = BlockCount::new(100);
@@ -222,11 +223,12 @@ fn fetch_pool(
     );
     if found != expected {
         let url = node.url().to_string();
-        return Err(CliError::OtherNetwork {
+        return Err(pyralog_sdk::Error::OtherNetwork {
             url,
             found,
             expected,
-        });
+        }
+        .into());
     }
     let timeout = "30s".parse().expect("it is a duration");
     let proof = proofs::fetch(node, &Subject::State { key: key.clone() }, timeout, context)?;
@@ -248,7 +250,7 @@ fn fetch_pool(
         Claim::State { proof } if *proof.key == *key.encode() => {
             Ok((decode(proof.value())?, height))
         }
-        _ => Err(CliError::ProofMismatch),
+        _ => Err(pyralog_sdk::Error::ProofMismatch.into()),
     }
 }
 
@@ -351,7 +353,11 @@ impl<'a> Prover<'a> {
         Ok(Self {
             statement: pool.id,
             deposit: registry.shielded_deposit,
-            key: ProvingKey::for_statement(DevCircuit::Transfer, source, pool)?,
+            key: ProvingKey::for_statement(
+                DevCircuit::Transfer,
+                source.proving_key.as_deref(),
+                pool,
+            )?,
         })
     }
 
@@ -360,7 +366,7 @@ impl<'a> Prover<'a> {
         transfer: &UnprovedTransfer,
         context: &Context<'_>,
     ) -> Result<Action, CliError> {
-        let proof = self.key.prove(transfer.circuit(), context.console)?;
+        let proof = crate::proving_key::prove(&self.key, transfer.circuit(), context.console)?;
         Ok(Action::Shielded(Box::new(
             transfer.to_action(self.statement, proof),
         )))
@@ -471,7 +477,7 @@ fn spend(
     let transaction = body.sign(&key).map_err(SendError::Sign)?;
     submit_and_print(&node, transaction, options, context).map_err(|error| match error {
         // These errors are unverified claims of the node: the transaction may be final anyway.
-        CliError::Send(ref cause)
+        CliError::Sdk(pyralog_sdk::Error::Send(ref cause))
             if matches!(**cause, SendError::Rejected(_) | SendError::NotIncluded(_)) =>
         {
             ShieldedError::AfterSubmission(Box::new(error)).into()

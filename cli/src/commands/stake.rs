@@ -1,4 +1,4 @@
-//! `pyralog stake …`: delegates tokens.
+//! `pyralog validator stake …`: delegates tokens.
 
 use pyralog_chain::membership::{DelegatorState, UnbondingTarget, ValidatorStatus};
 use pyralog_genesis::format_time;

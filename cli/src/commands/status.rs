@@ -1,20 +1,23 @@
-//! `pyralog status`, `pyralog wait-api`: shows the status of a node, or waits for its
+//! `pyralog node status`, `pyralog node wait`: shows the status of a node, or waits for its
 //! API.
 
 use std::time::{Duration, Instant};
 
 use pyralog_api::{NodeStatus, PyralogClient};
+use pyralog_client::{Client, ClientError, TlsMode};
 use pyralog_genesis::format_time;
 
-use crate::args::WaitApi;
+use crate::args::WaitForNode;
 use crate::context::Context;
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::node::{NodeClient, REQUEST_TIMEOUT};
+use pyralog_sdk::{NodeClient, REQUEST_TIMEOUT};
 use pyralog_terminal::format_table;
 
 /// Interval between requests to a node that does not respond yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// SQLSTATE of a member that has no leader yet.
+const CANNOT_CONNECT_NOW: &str = "57P03";
 
 pub(super) fn show(context: &Context<'_>) -> Result<(), CliError> {
     let node = context.node()?;
@@ -24,16 +27,90 @@ pub(super) fn show(context: &Context<'_>) -> Result<(), CliError> {
         .print(&status_text(&node, &status), &status)?)
 }
 
-pub(super) fn wait(args: &WaitApi, context: &Context<'_>) -> Result<(), CliError> {
+pub(super) fn wait(args: &WaitForNode, context: &Context<'_>) -> Result<(), CliError> {
+    if args.sql {
+        return wait_for_database(args, context);
+    }
     let (node, status) = poll(args, context)?;
     Ok(context
         .console
         .print(&status_text(&node, &status), &status)?)
 }
 
+/// Connects until the database responds or the timeout expires. A refused password is a response.
+fn wait_for_database(args: &WaitForNode, context: &Context<'_>) -> Result<(), CliError> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(CliError::Runtime)?;
+    let begun = Instant::now();
+    loop {
+        // Another database may respond at the default address.
+        if let Some(path) = context.missing_sql_endpoint_file() {
+            if begun.elapsed() + POLL_INTERVAL > args.timeout.get() {
+                return Err(CliError::NoEndpointFile { path });
+            }
+            std::thread::sleep(POLL_INTERVAL);
+            continue;
+        }
+        let mut url = context.sql_server()?;
+        // Nothing is sent that the server could not see anyway, so its certificate does not matter.
+        (url.password, url.tls, url.root_certificates) = (None, Some(TlsMode::Prefer), None);
+        let (endpoint, left) = (
+            url.into(),
+            args.timeout
+                .get()
+                .saturating_sub(begun.elapsed())
+                .max(POLL_INTERVAL),
+        );
+        let connected = runtime
+            .block_on(async { tokio::time::timeout(left, Client::connect(&endpoint, &[])).await });
+        let error = match connected {
+            Err(elapsed) => ClientError::Connect {
+                url: endpoint.url.to_string(),
+                source: elapsed.into(),
+            },
+            Ok(Err(error @ (ClientError::Connect { .. } | ClientError::ConnectionLost { .. }))) => {
+                error
+            }
+            Ok(Err(ClientError::LoginRefused { url, message, code }))
+                if code == CANNOT_CONNECT_NOW =>
+            {
+                ClientError::LoginRefused { url, message, code }
+            }
+            Ok(_) => {
+                let url = endpoint.url.to_string();
+                return Ok(context.console.print(
+                    &format_table(&[("database", &url)]),
+                    &serde_json::json!({ "database": url }),
+                )?);
+            }
+        };
+        if begun.elapsed() + POLL_INTERVAL > args.timeout.get() {
+            return Err(error.into());
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+pub(super) fn list_snapshots(context: &Context<'_>) -> Result<(), CliError> {
+    let snapshots = context.node()?.request(PyralogClient::snapshots)?;
+    if snapshots.is_empty() {
+        context
+            .console
+            .info("the node has no snapshots; see the setting store.snapshot_interval");
+    }
+    let lines = snapshots
+        .iter()
+        .map(|snapshot| format!("height {}: {} bytes", snapshot.height, snapshot.size.get()));
+    Ok(context
+        .console
+        .print(&lines.collect::<Vec<_>>().join("\n"), &snapshots)?)
+}
+
 /// Sends requests until the node responds or the timeout expires. Selects the node again
 /// for each request, because a starting node only then writes its URL.
-fn poll(args: &WaitApi, context: &Context<'_>) -> Result<(NodeClient, NodeStatus), CliError> {
+fn poll(args: &WaitForNode, context: &Context<'_>) -> Result<(NodeClient, NodeStatus), CliError> {
     let (begun, max) = (Instant::now(), args.timeout);
     loop {
         if let Some(path) = context.missing_endpoint_file() {

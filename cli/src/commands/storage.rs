@@ -1,4 +1,4 @@
-//! `pyralog storage …`: storage audits of a file, whose chunks are the entries of a journal.
+//! `pyralog zk storage …`: storage audits of a file, whose chunks are the entries of a journal.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -18,13 +18,13 @@ use pyralog_terminal::{ConsoleError, format_table};
 use rand_chacha::rand_core::Rng;
 use serde_json::json;
 
-use super::queries::decode_value;
 use super::transactions::{send, send_all};
 use crate::args::StorageCommand;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::randomness::system_rng;
 use crate::sending::Signer;
+use pyralog_sdk::queries::decode_value;
+use pyralog_sdk::system_rng;
 
 /// Length of a chunk. Too high: a response does not fit a transaction. Too low: the Merkle tree, of 64 bytes
 /// for each chunk, is not much smaller than the file.
@@ -36,11 +36,11 @@ pub(crate) enum StorageError {
     #[error("{} is empty, so there is nothing to store", .0.display())]
     Empty(PathBuf),
     #[error(
-        "the journal '{0}' does not exist; check the name, or ask the keeper to run `pyralog storage commit`"
+        "the journal '{0}' does not exist; check the name, or ask the keeper to run `pyralog zk storage commit`"
     )]
     NoJournal(Name),
     #[error(
-        "{auditor} has not challenged the journal '{journal}'; `pyralog storage challenge` does that"
+        "{auditor} has not challenged the journal '{journal}'; `pyralog zk storage challenge` does that"
     )]
     NoChallenge { journal: Name, auditor: Address },
     #[error("{} is damaged, or is not the file of this journal: it has another root", .0.display())]
@@ -155,7 +155,7 @@ fn fetch_challenge(
         journal: journal.clone(),
         auditor,
     })?;
-    decode_value(&value, "the challenge")
+    Ok(decode_value(&value, "the challenge")?)
 }
 
 fn for_each_chunk(path: &Path, mut visit: impl FnMut(&[u8])) -> Result<(), ConsoleError> {

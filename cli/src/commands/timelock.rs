@@ -1,4 +1,4 @@
-//! `pyralog timelock …`: seals and opens time locks.
+//! `pyralog zk timelock …`: seals and opens time locks.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::args::TimelockCommand;
 use crate::error::CliError;
-use crate::randomness::system_rng;
+use pyralog_sdk::system_rng;
 
 /// Squarings between two progress updates, and of one speed measurement: less than 0.1 s.
 const STEP: Squarings = Squarings::new(20_000);

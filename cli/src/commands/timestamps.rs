@@ -1,4 +1,4 @@
-//! `pyralog proof timestamp`: gets a timestamp of a proof file from an outside authority. `light
+//! `pyralog prove timestamp`: gets a timestamp of a proof file from an outside authority. `light
 //! verify --timestamp` verifies it.
 
 use std::ffi::OsString;
@@ -92,7 +92,7 @@ pub(super) fn request(args: &TimestampProof, console: &Console) -> Result<(), Cl
     let timestamp = TimestampView::new(&timestamp);
     let (proof, file) = (args.file.display(), target.display().to_string());
     console.info(format_args!(
-        "wrote {file}, a timestamp of {} by {}; to verify it: pyralog light verify {proof} \
+        "wrote {file}, a timestamp of {} by {}; to verify it: pyralog verify {proof} \
          --genesis FILE --timestamp {file} --authority-certificate FILE",
         format_time(timestamp.time),
         timestamp.authority

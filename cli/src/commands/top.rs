@@ -1,4 +1,4 @@
-//! `pyralog top`: a live view of a node in the terminal.
+//! `pyralog node top`: a live view of a node in the terminal.
 //!
 //! A thread polls the node, so that keys work while the node is slow. If the node stops responding, the screen keeps
 //! the last data and shows the error.
@@ -20,7 +20,7 @@ use super::node_report::{BlockSummary, NodeReport, read_blocks};
 use crate::args::ShowTop;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::node::{NodeClient, NodeError};
+use pyralog_sdk::{NodeClient, RequestError};
 
 /// Pause between two polls of the node. Too low: load on the node. Too high: old data.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ struct Sample {
 
 impl Sample {
     /// Polls a node. Requests only the blocks that the last sample lacks.
-    fn read(client: &NodeClient, last: Option<&Self>) -> Result<Self, NodeError> {
+    fn read(client: &NodeClient, last: Option<&Self>) -> Result<Self, RequestError> {
         let node = NodeReport::fetch(client)?;
         let status = &node.status;
         let known = last.filter(|last| {
@@ -88,7 +88,7 @@ pub(super) fn run(args: &ShowTop, context: &Context<'_>) -> Result<(), CliError>
 fn interact(
     mut terminal: DefaultTerminal,
     screen: &mut Screen,
-    samples: &mpsc::Receiver<Result<Sample, NodeError>>,
+    samples: &mpsc::Receiver<Result<Sample, RequestError>>,
 ) -> io::Result<()> {
     loop {
         terminal.draw(|frame| screen.draw(frame.area(), frame.buffer_mut()))?;

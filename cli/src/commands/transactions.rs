@@ -20,12 +20,13 @@ use crate::args::{SendOptions, TxCommand, WaitTransaction};
 use crate::context::Context;
 use crate::describe::{receipt_rows, status_rows};
 use crate::error::CliError;
-use crate::node::NodeClient;
 use crate::payload::PayloadSource;
-use crate::sending::{
-    Draft, Network, SendError, Signer, TransactionRequest, WaitOptions, check_outcome, submit, wait,
+use crate::sending::{Network, Signer, wait};
+use pyralog_client::ServerUrl;
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::sending::{
+    Draft, SendError, TransactionRequest, WaitOptions, check_outcome, submit,
 };
-use crate::sql::ServerUrl;
 use pyralog_terminal::ConsoleError;
 use pyralog_terminal::{Row, format_rows};
 
@@ -98,7 +99,7 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             statements,
             url,
             sending,
-        } => send_sql((database, statements), url.as_ref(), sending, context),
+        } => send_sql(database, statements, url.as_ref(), sending, context),
         TxCommand::Notarize(args) => {
             args.document.check_stdin(args.sending.password_file())?;
             let digest = args.document.digest()?;
@@ -114,7 +115,7 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             let statement = StatementId::new(*statement);
             let proof = json_file::read(
                 file,
-                "pyralog zk export` or `pyralog proof range --export",
+                "pyralog zk export` or `pyralog prove range --export",
                 context.console,
             )?;
             let action = match log.clone() {
@@ -248,9 +249,9 @@ pub(super) fn simulated_failure(
         sign,
     ) {
         Ok(_) => Ok(None),
-        Err(CliError::Send(error)) => match *error {
+        Err(CliError::Sdk(pyralog_sdk::Error::Send(error))) => match *error {
             SendError::WouldFail { reason, .. } => Ok(Some(reason)),
-            _ => Err(CliError::Send(error)),
+            error => Err(error.into()),
         },
         Err(error) => Err(error),
     }
@@ -291,7 +292,7 @@ pub(super) fn send_all(
     sending: &SendOptions,
     context: &Context<'_>,
 ) -> Result<(), CliError> {
-    send_with_compute((actions, Compute::new(0)), to, unlocked, sending, context)
+    send_with_compute(actions, Compute::new(0), to, unlocked, sending, context)
 }
 
 fn publish_key(
@@ -311,11 +312,12 @@ fn publish_key(
         database: database.clone(),
         command: SqlCommand::new(command.encode()).expect("it is short"),
     };
-    send_with_compute((vec![action], COMPUTE), None, Some(key), sending, context)
+    send_with_compute(vec![action], COMPUTE, None, Some(key), sending, context)
 }
 
 fn send_sql(
-    (database, statements): (&Name, &str),
+    database: &Name,
+    statements: &str,
     url: Option<&ServerUrl>,
     sending: &SendOptions,
     context: &Context<'_>,
@@ -325,12 +327,13 @@ fn send_sql(
         .address();
     let (action, compute) =
         super::shared::prepare_action(database, statements, url, account, context)?;
-    send_with_compute((vec![action], compute), None, None, sending, context)
+    send_with_compute(vec![action], compute, None, None, sending, context)
 }
 
 /// Like [`send_all`], with compute for costs that depend on the state.
 fn send_with_compute(
-    (actions, variable_compute): (Vec<Action>, Compute),
+    actions: Vec<Action>,
+    variable_compute: Compute,
     to: Option<&AccountRef>,
     unlocked: Option<SecretKey>,
     sending: &SendOptions,
@@ -386,7 +389,7 @@ impl TransactionSender<'_> {
         let status = self.node.request(PyralogClient::node_status)?;
         let network = Network::of(&status);
         network.check_development_keys(self.node, self.accounts.iter().copied())?;
-        let sign = |consent: &_| Ok(self.unlock()?.sign(consent));
+        let sign = |consent: &_| Ok::<_, CliError>(self.unlock()?.sign(consent));
         Ok((self.request.prepare(self.node, &status, sign)?, network))
     }
 

@@ -1,23 +1,14 @@
-//! Signed tree heads: `pyralog light tree-heads`, and their comparison with a database.
-
-use std::path::{Path, PathBuf};
+//! Signed tree heads: `pyralog light tree-heads`.
 
 use pyralog_genesis::format_time;
-use pyralog_primitives::codec::Canonical as _;
-use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::tree_head::SignedTreeHead;
 use pyralog_primitives::{Address, Hash, LeafCount, TimestampMs};
-use pyralog_pyramid::PartitionSnapshot;
-use pyralog_records::Anchor;
-use pyralog_terminal::{Console, ConsoleError, Exit, files, format_table, input};
+use pyralog_terminal::{Console, Exit, format_table, input};
 use serde::Serialize;
 
 use crate::args::CompareTreeHeads;
 use crate::error::CliError;
-
-/// Maximum size of a file with a tree head. Too low: valid ones are rejected. Too high: a wrong file takes
-/// more memory.
-const FILE_BYTES_MAX: usize = 4096;
+use pyralog_sdk::rows::read_tree_head;
 
 #[derive(Serialize)]
 struct HeadView {
@@ -35,22 +26,12 @@ struct ComparisonView {
     contradictions: Vec<String>,
 }
 
-/// Reads a head from a file with the digits that clients get, and verifies its signature.
-fn read(path: &Path) -> Result<SignedTreeHead, CliError> {
-    let bytes = std::fs::File::open(path)
-        .and_then(|file| files::read_up_to(file, FILE_BYTES_MAX))
-        .map_err(ConsoleError::io("read", path))?;
-    let text = bytes.and_then(|bytes| String::from_utf8(bytes.to_vec()).ok());
-    let digits = text.and_then(|text| decode_hex(text.trim()).ok());
-    let signed = digits.and_then(|digits| SignedTreeHead::decode(&digits).ok());
-    signed
-        .filter(|signed| signed.verify().is_ok())
-        .ok_or_else(|| CliError::InvalidTreeHead(path.to_owned()))
-}
-
 /// Verifies tree heads, and compares those of the same size.
 pub(super) fn compare(args: &CompareTreeHeads, console: &Console) -> Result<Exit, CliError> {
-    let heads = args.files.iter().map(|path| Ok((path, read(path)?)));
+    let heads = args
+        .files
+        .iter()
+        .map(|path| Ok((path, read_tree_head(path)?)));
     let heads = heads.collect::<Result<Vec<_>, CliError>>()?;
     let mut contradictions = Vec::new();
     for (index, (path, head)) in heads.iter().enumerate() {
@@ -107,58 +88,4 @@ pub(super) fn compare(args: &CompareTreeHeads, console: &Console) -> Result<Exit
     }
     console.print(&text, &view)?;
     Ok(if view.passed { Exit::Ok } else { Exit::Runtime })
-}
-
-/// Result of comparing signed tree heads with a record log.
-#[derive(Default)]
-pub(super) struct CheckedHeads {
-    /// Number of heads that match.
-    pub(super) matching: usize,
-    /// Number of heads that are newer than a backup.
-    pub(super) newer: usize,
-    /// Differences.
-    pub(super) problems: Vec<String>,
-}
-
-/// Compares a record log with tree heads that its server has signed.
-pub(super) fn check(
-    log: &PartitionSnapshot,
-    (cluster, anchors): (Hash, &[Anchor]),
-    (files, is_backup): (&[PathBuf], bool),
-) -> Result<CheckedHeads, CliError> {
-    let mut checked = CheckedHeads::default();
-    for path in files {
-        let file = read(path)?;
-        let (head, signer) = (&file.head, file.signer.address());
-        let path = path.clone();
-        // Anybody can sign a head. Only one by the server says something about it.
-        if anchors.is_empty() {
-            return Err(CliError::NoKnownSigner(path));
-        }
-        if head.cluster != cluster || !anchors.iter().any(|anchor| anchor.keeper == signer) {
-            return Err(CliError::UnknownSigner { path, signer });
-        }
-        let (count, time) = (head.count, format_time(head.time));
-        if count > log.version() {
-            if is_backup {
-                checked.newer += 1;
-            } else {
-                checked.problems.push(format!(
-                    "the server has signed {count} records at {time}, and this database has {}: it is an \
-                     old copy (--backup accepts that), or records were removed",
-                    log.version()
-                ));
-            }
-            continue;
-        }
-        let root = log.record_root_at(count);
-        if root.map_err(pyralog_pyramid::SnapshotError::from)? == head.root {
-            checked.matching += 1;
-        } else {
-            checked.problems.push(format!(
-                "the first {count} records are not those that the server has signed at {time}"
-            ));
-        }
-    }
-    Ok(checked)
 }

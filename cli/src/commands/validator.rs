@@ -24,6 +24,8 @@ pub(super) fn run(verb: &ValidatorCommand, context: &Context<'_>) -> Result<(), 
     let console = context.console;
     let address = |account: &AccountRef| account.address(|| context.keyring());
     match verb {
+        ValidatorCommand::Stake(verb) => super::stake::run(verb, context),
+        ValidatorCommand::Evidence(verb) => super::evidence::run(verb, context),
         ValidatorCommand::Guard(verb) => guard::run(verb, context),
         ValidatorCommand::Status { validator } => show_status(address(validator)?, context),
         ValidatorCommand::Create(args) => {

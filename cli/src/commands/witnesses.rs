@@ -1,5 +1,5 @@
-//! `pyralog proof witness`: adds the headers of a proof file to a log, and gets cosignatures of its
-//! checkpoint by outside witnesses. `light verify --tlog-proof` verifies the result.
+//! `pyralog prove witness`: adds the headers of a proof file to a log, and gets cosignatures of its
+//! checkpoint by outside witnesses. `verify --tlog-proof` verifies the result.
 
 use std::fmt;
 use std::fs::{self, File, TryLockError};
@@ -100,7 +100,7 @@ pub(super) fn request(args: &WitnessProof, console: &Console) -> Result<(), CliE
     write_file(proof.as_bytes(), &target, args.force)?;
     let (proof, file) = (args.file.display(), target.display().to_string());
     console.info(format_args!(
-        "wrote {file}, cosigned by {}; to verify it: pyralog light verify {proof} --genesis FILE \
+        "wrote {file}, cosigned by {}; to verify it: pyralog verify {proof} --genesis FILE \
          --tlog-proof {file} --log-key {log_key} --witness-key VKEY",
         witnesses.join(", ")
     ));
@@ -204,10 +204,7 @@ impl fmt::Display for WitnessedView {
 impl LogDirectory {
     /// Opens a log. Creates it at first use.
     fn open(path: &Path, console: &Console) -> Result<Self, CliError> {
-        fs::create_dir_all(path).map_err(|source| CliError::CreateDirectory {
-            path: path.to_owned(),
-            source,
-        })?;
+        fs::create_dir_all(path).map_err(ConsoleError::io("create", path))?;
         let lock = File::open(path).map_err(ConsoleError::io("open", path))?;
         match lock.try_lock() {
             Ok(()) => {}

@@ -2,7 +2,8 @@
 
 use std::str::FromStr;
 
-use pyralog_api::{HEX_PREFIX, is_hidden};
+use pyralog_api::HEX_PREFIX;
+use pyralog_io::text::is_hidden;
 use pyralog_primitives::action::Key;
 use pyralog_primitives::codec::BoundError;
 use pyralog_primitives::text::{HexError, decode_hex, encode_hex};
@@ -52,13 +53,6 @@ pub(crate) fn value_preview(value: &[u8]) -> String {
     line
 }
 
-/// Replaces characters that could control the terminal in text from a node.
-pub(crate) fn sanitize(text: &str) -> String {
-    text.chars()
-        .map(|c| if is_hidden(c) { '\u{fffd}' } else { c })
-        .collect()
-}
-
 fn is_plain(text: &str) -> bool {
     !text.chars().any(is_hidden)
 }
@@ -66,6 +60,8 @@ fn is_plain(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use pyralog_api::key_text;
+
+    use pyralog_io::text::sanitize;
 
     use super::*;
 

@@ -1,12 +1,11 @@
 //! Formats the status of a transaction.
 
-use pyralog_api::{PendingStatus, TransactionStatus};
-use pyralog_primitives::Height;
+use pyralog_api::TransactionStatus;
 use pyralog_primitives::receipt::{Outcome, Receipt};
 
-use super::bytes::sanitize;
 use super::event::EventText;
-use super::reason::failure_sentence;
+use pyralog_io::text::sanitize;
+use pyralog_sdk::sending::{failure_sentence, pending_reason, unknown_reason};
 use pyralog_terminal::Row;
 
 /// Returns the status of a transaction as rows.
@@ -71,27 +70,6 @@ pub(crate) fn receipt_rows(receipt: &Receipt, failure: Option<&str>) -> Vec<Row>
         }
     }
     rows
-}
-
-/// Explains why a pending transaction is not in a block yet.
-pub(crate) const fn pending_reason(standing: PendingStatus) -> &'static str {
-    match standing {
-        PendingStatus::Gapped => "an earlier nonce of the sender is missing",
-        PendingStatus::Underpriced => {
-            "its fee limit, or an earlier one, is below the current base fee"
-        }
-        PendingStatus::Ready => "ready for the next block",
-    }
-}
-
-/// Explains why the node does not know a transaction.
-pub(crate) fn unknown_reason(oldest: Height) -> String {
-    let heard = "the node has never received it";
-    if oldest <= Height::FIRST {
-        heard.to_owned()
-    } else {
-        format!("{heard}, or it is in a pruned block below height {oldest}")
-    }
 }
 
 fn yes_or_not_yet(provable: bool) -> &'static str {

@@ -1,15 +1,14 @@
 //! Identifies the network of a node.
 
-use pyralog_api::{GenesisView, NodeStatus, PyralogClient};
-use pyralog_genesis::Genesis;
+use pyralog_api::NodeStatus;
 use pyralog_primitives::GenesisHash;
 
-use super::SendError;
 use crate::account_ref::AccountRef;
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::node::NodeClient;
-use pyralog_terminal::ConsoleError;
+use pyralog_sdk::NodeClient;
+use pyralog_sdk::queries::fetch_genesis;
+use pyralog_sdk::sending::SendError;
 
 /// Network, as reported by a node.
 pub(crate) struct Network {
@@ -47,24 +46,4 @@ impl Network {
         }
         .into())
     }
-}
-
-/// Downloads the genesis document of a node and checks it against the hash that the node
-/// reports.
-pub(crate) fn fetch_genesis(node: &NodeClient) -> Result<(Genesis, GenesisView), CliError> {
-    let view = node.request(PyralogClient::genesis)?;
-    let genesis =
-        Genesis::parse(&view.document).map_err(|mistakes| ConsoleError::InvalidGenesis {
-            file: format!("the response of {}", node.url()),
-            mistakes,
-        })?;
-    let found = genesis.hash();
-    if found != view.hash {
-        return Err(CliError::GenesisMismatch {
-            url: node.url().to_string(),
-            named: view.hash,
-            found,
-        });
-    }
-    Ok((genesis, view))
 }

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 
 use pyralog_primitives::{PublicKey, SecretKey};
 
-use super::SendError;
-use crate::account_ref::{AccountRef, DevelopmentKey};
+use crate::account_ref::AccountRef;
 use crate::error::CliError;
 use crate::keyring::{Keyring, StoredKey};
 use crate::password::{self, Purpose};
+use pyralog_sdk::DevelopmentKey;
+use pyralog_sdk::sending::SendError;
 use pyralog_terminal::Console;
 
 /// Key that can sign. A stored key is still encrypted.

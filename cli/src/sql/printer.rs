@@ -6,11 +6,11 @@ use std::io::{self, IsTerminal as _};
 use pyralog_pgwire::{Oid, write_json_value};
 use pyralog_terminal::Console;
 
-use super::client::{Column, Results, Row, ServerMessage};
 use super::report::notice_text;
 use super::table::Layout;
 use crate::describe::{is_hidden, sanitize};
 use crate::error::CliError;
+use pyralog_client::{Column, Results, Row, ServerMessage};
 
 /// Rows that decide the widths of a table, and that are printed at once. Too low: later rows are
 /// wrapped although there is space. Too high: memory, and the first row appears late.
@@ -115,7 +115,7 @@ pub(super) fn terminal_width() -> Option<usize> {
     terminal_size::terminal_size().map(|(width, _)| width.0.into())
 }
 
-impl Results for Printer<'_> {
+impl Results<CliError> for Printer<'_> {
     fn begin(&mut self, columns: Vec<Column>) -> Result<(), CliError> {
         self.flush()?;
         self.reset();

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use super::client::ServerMessage;
 use crate::describe::sanitize;
+use pyralog_client::ServerMessage;
 
 /// Part of a long line that is shown around an error.
 const LINE_WIDTH: usize = 70;

@@ -9,10 +9,10 @@ use pyralog_terminal::{Console, ConsoleError, Exit};
 
 use super::Printer;
 use super::backslash;
-use super::client::{Client, CopySource};
 use super::report::{Source, error_text};
 use super::splitter::Splitter;
 use crate::error::CliError;
+use pyralog_client::{Client, CopySource};
 
 /// Maximum length of a statement or `COPY` row, as in the protocol. Too low: large rows fail. Too
 /// high: a file without semicolons fills the memory.
@@ -46,7 +46,7 @@ pub(super) async fn run_source(
     source: Source<'_>,
     client: &mut Client,
     printer: &mut Printer<'_>,
-    copy: &mut CopySource<'_>,
+    copy: &mut CopySource<'_, CliError>,
     console: &Console,
 ) -> Result<bool, CliError> {
     let Some(error) = client.run(source.text, printer, copy).await? else {

@@ -4,8 +4,8 @@
 
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-use super::client::{Column, Row};
 use crate::describe::sanitize;
+use pyralog_client::{Column, Row};
 
 /// Least width to which a column is cut. If the columns of a row need more, it becomes a record.
 const COLUMN_WIDTH_MIN: usize = 12;

@@ -11,7 +11,6 @@ use rustyline::{CompletionType, Config, Editor};
 
 use super::Printer;
 use super::backslash;
-use super::client::{Client, Column, Results, Row, ServerMessage, Status};
 use super::completion::{NAMES_QUERY, SqlHelper};
 use super::printer::Form;
 use super::report::Source;
@@ -19,6 +18,7 @@ use super::script::run_source;
 use super::splitter::Splitter;
 use crate::describe::sanitize;
 use crate::error::CliError;
+use pyralog_client::{Client, Column, Results, Row, ServerMessage, Status};
 
 /// Maximum number of inputs in the history.
 const HISTORY_COUNT_MAX: usize = 1_000;
@@ -36,7 +36,7 @@ Ctrl-C clears the input, or cancels the running statement.";
 #[derive(Default)]
 struct NameList(Vec<(String, String)>);
 
-impl Results for NameList {
+impl Results<CliError> for NameList {
     fn begin(&mut self, _: Vec<Column>) -> Result<(), CliError> {
         Ok(())
     }

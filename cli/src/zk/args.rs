@@ -10,6 +10,28 @@ use crate::zk::catalog::{CeremonyCircuit, KnownStatement};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ZkCommand {
+    /// Hold and transfer tokens privately
+    #[command(subcommand)]
+    Shielded(crate::args::ShieldedCommand),
+    /// Create and use rollups
+    #[command(subcommand)]
+    Rollup(crate::args::RollupCommand),
+    /// Hold sealed-bid auctions
+    #[command(subcommand)]
+    Auction(crate::args::AuctionCommand),
+    /// Check that another party still stores a file
+    #[command(subcommand)]
+    Storage(crate::args::StorageCommand),
+    /// Encrypt a file so that opening it takes time
+    #[command(subcommand)]
+    Timelock(crate::args::TimelockCommand),
+    #[command(flatten)]
+    File(ProofFileCommand),
+}
+
+/// Commands from and to files, which need no node.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ProofFileCommand {
     /// Create a proof of a claim
     #[command(after_help = "\
 The claim holds the public inputs, the witness the private inputs. Both are JSON

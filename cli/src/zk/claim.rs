@@ -109,11 +109,11 @@ pub(crate) enum WitnessError {
 /// Copies a value that follows from the witness to a claim that omits it, or compares the
 /// two.
 pub(super) fn fill_or_compare<T: Copy + PartialEq>(
-    said: &mut Option<T>,
+    stated: &mut Option<T>,
     follows: T,
     field: &'static str,
 ) -> Result<(), WitnessError> {
-    if *said.get_or_insert(follows) == follows {
+    if *stated.get_or_insert(follows) == follows {
         Ok(())
     } else {
         Err(WitnessError::FieldMismatch { field })
@@ -122,10 +122,10 @@ pub(super) fn fill_or_compare<T: Copy + PartialEq>(
 
 /// Returns a field that verification requires.
 pub(super) fn require_field<T: Copy>(
-    said: Option<T>,
+    stated: Option<T>,
     field: &'static str,
 ) -> Result<T, ClaimError> {
-    said.ok_or(ClaimError::Missing { field })
+    stated.ok_or(ClaimError::Missing { field })
 }
 
 /// Claim that matches its witness.

@@ -11,19 +11,19 @@ use crate::zk::error::ZkError;
 use pyralog_terminal::ConsoleError;
 use std::path::Path;
 
-use crate::zk::args::ZkCommand;
+use crate::zk::args::ProofFileCommand;
 use pyralog_terminal::Console;
 use pyralog_terminal::files::{self, Access, StagedFile};
 use pyralog_terminal::input;
 
-pub(crate) fn run(verb: &ZkCommand, console: &Console) -> Result<(), ZkError> {
+pub(crate) fn run(verb: &ProofFileCommand, console: &Console) -> Result<(), ZkError> {
     match verb {
-        ZkCommand::Prove(args) => prove::run(args, console),
-        ZkCommand::Verify(args) => verify::run(args, console),
-        ZkCommand::Statements(args) => statements::run(args, console),
-        ZkCommand::Setup(args) => setup::run(args, console),
-        ZkCommand::Export(args) => export::run(args, console),
-        ZkCommand::Ceremony(verb) => ceremony::run(verb, console),
+        ProofFileCommand::Prove(args) => prove::run(args, console),
+        ProofFileCommand::Verify(args) => verify::run(args, console),
+        ProofFileCommand::Statements(args) => statements::run(args, console),
+        ProofFileCommand::Setup(args) => setup::run(args, console),
+        ProofFileCommand::Export(args) => export::run(args, console),
+        ProofFileCommand::Ceremony(verb) => ceremony::run(verb, console),
     }
 }
 

@@ -5,7 +5,7 @@ use pyralog_zk::baby_jubjub::POINT_BYTES;
 use pyralog_zk::eddsa::{ATTESTATION_BYTES, Attestation, AttestationKey};
 use pyralog_zk::groth16::PublicInput;
 use pyralog_zk::quorum::{
-    self, AttestationSet, Member, Quorum, QuorumCircuit, SlotCount, attestation_message,
+    self, AttestationSet, Attester, Quorum, QuorumCircuit, SlotCount, attestation_message,
 };
 use pyralog_zk::sealed_bid::{self, Bid, BidRange, SealedBidCircuit, external_data_hash};
 use pyralog_zk::transfer::{
@@ -209,7 +209,7 @@ impl QuorumClaim {
             let key = AttestationKey::from_bytes(member.key.0);
             let key = key.map_err(|problem| ClaimError::Key { index, problem })?;
             let power = member.power;
-            Ok(Member { key, power })
+            Ok(Attester { key, power })
         });
         let members = members.collect::<Result<_, ClaimError>>()?;
         let slots = SlotCount::new(SLOT_COUNT).expect("four slots are within the limit");

@@ -7,9 +7,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use pyralog_client::Endpoint;
 use tokio::sync::watch;
 use tokio_postgres::types::PgLsn;
-use tokio_postgres::{Client, Config, Statement};
+use tokio_postgres::{Client, Statement};
 
 use crate::error::Server;
 use crate::pgoutput::{Message, Value};
@@ -27,7 +28,7 @@ const MOVE_POSITION: &str = "UPDATE pyralog_mirror.positions
 
 /// State of a mirror that follows its source.
 pub(crate) struct Applier<'a> {
-    pub(crate) source: &'a Config,
+    pub(crate) source: &'a Endpoint,
     pub(crate) target: Arc<Client>,
     mirror: &'a str,
     pipeline: Pipeline,
@@ -52,7 +53,7 @@ impl<'a> Applier<'a> {
     /// Follows the source until an error.
     pub(crate) async fn follow(
         mut stream: ReplicationStream,
-        source: &'a Config,
+        source: &'a Endpoint,
         target: Arc<Client>,
         mirror: &'a str,
         position: PgLsn,

@@ -65,9 +65,9 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use tokio_postgres::config::SslMode;
+use pyralog_client::Endpoint;
+use tokio_postgres::Client;
 use tokio_postgres::types::PgLsn;
-use tokio_postgres::{Client, Config, NoTls};
 
 pub use error::{MirrorError, Server};
 pub use table::TableName;
@@ -94,8 +94,8 @@ const SOURCE_OPTIONS: &str = "-c datestyle=ISO -c intervalstyle=postgres -c time
 #[derive(Clone, Debug)]
 pub struct Mirror {
     name: String,
-    source: Config,
-    target: Config,
+    source: Endpoint,
+    target: Endpoint,
     tables: Vec<TableName>,
     allows_tables_without_key: bool,
 }
@@ -134,12 +134,11 @@ pub enum Progress {
 }
 
 impl Mirror {
-    /// Creates a mirror. Its name tells it from other mirrors of the source or the target. The first
-    /// host of each configuration counts.
+    /// Creates a mirror. Its name tells it from other mirrors of the source or the target.
     pub fn new(
         name: &str,
-        mut source: Config,
-        mut target: Config,
+        mut source: Endpoint,
+        mut target: Endpoint,
         mut tables: Vec<TableName>,
     ) -> Result<Self, MirrorError> {
         let is_valid = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
@@ -148,15 +147,12 @@ impl Mirror {
         }
         tables.sort();
         tables.dedup();
-        for config in [&mut source, &mut target] {
-            if config.get_user().is_none() {
-                config.user("postgres");
-            }
-            config.application_name(format!("pyralog mirror {name}"));
+        for endpoint in [&mut source, &mut target] {
+            endpoint.url.application_name = format!("pyralog mirror {name}");
         }
-        let options = source.get_options().unwrap_or_default();
-        let options = format!("{options} {SOURCE_OPTIONS}");
-        source.options(options.trim_start());
+        source.url.options.extend([" ", SOURCE_OPTIONS]);
+        // Constraints of a copy must not act with the privileges of the mirror.
+        target.url.options.push_str(" -c pyralog.restricted=on");
         Ok(Self {
             name: name.to_owned(),
             source,
@@ -331,7 +327,7 @@ impl Mirror {
                 format!("replication slot {slot} exceeded max_slot_wal_keep_size")
             }
             Some(row) if row.get::<_, PgLsn>(0) > position => {
-                "the target is older than the last confirmation; was it restored from a backup?"
+                "the target is older than the last confirmation, as after a restore from a backup"
                     .to_owned()
             }
             Some(_) => return self.check_tables(source).await,
@@ -358,19 +354,12 @@ impl Mirror {
 }
 
 /// Opens a session for SQL statements.
-async fn open_session(server: Server, config: &Config) -> Result<Client, MirrorError> {
-    let stream = pyralog_client::connect(config).await;
-    let (stream, _) = stream.map_err(|error| {
+async fn open_session(server: Server, endpoint: &Endpoint) -> Result<Client, MirrorError> {
+    let session = endpoint.connect_driver().await.map_err(|error| {
         let cause = error.to_string();
         MirrorError::Connection { server, cause }
     })?;
-    let mut config = config.clone();
-    // The stream has TLS already.
-    config.ssl_mode(SslMode::Disable);
-    let session = config.connect_raw(stream, NoTls).await;
-    let (client, connection) =
-        session.map_err(|error| MirrorError::of(server, "the login", &error))?;
-    // Ends with the client. Errors of the connection reach the client too.
-    tokio::spawn(connection);
-    Ok(client)
+    Ok(session
+        .map_err(|error| MirrorError::of(server, "the login", &error))?
+        .0)
 }

@@ -8,15 +8,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
-use postgres_protocol::authentication::md5_hash;
-use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
+use bytes::{Buf as _, BufMut as _, BytesMut};
 use postgres_protocol::message::frontend;
-use pyralog_client::Transport;
+use pyralog_client::{Client, ClientError, Endpoint, Transport};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tokio_postgres::Config;
 use tokio_postgres::types::PgLsn;
 
 use crate::MirrorError;
@@ -33,10 +30,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const LENGTH_BYTES: usize = 4;
 
 /// Connection in replication mode that has not started to stream.
-pub(crate) struct ReplicationConnection {
-    reader: MessageReader,
-    writer: WriteHalf<Box<dyn Transport>>,
-}
+pub(crate) struct ReplicationConnection(Client);
 
 /// New replication slot.
 pub(crate) struct NewSlot {
@@ -65,108 +59,34 @@ pub(crate) enum Event {
 
 impl ReplicationConnection {
     /// Connects and authenticates.
-    pub(crate) async fn open(config: &Config) -> Result<Self, MirrorError> {
-        let (stream, _) = pyralog_client::connect(config).await.map_err(broken)?;
-        let (reader, writer) = tokio::io::split(stream);
-        let buffer = BytesMut::with_capacity(64 << 10);
-        let reader = MessageReader { reader, buffer };
-        let mut connection = Self { reader, writer };
-        connection.log_in(config).await?;
-        Ok(connection)
-    }
-
-    async fn log_in(&mut self, config: &Config) -> Result<(), MirrorError> {
-        let user = config.get_user().unwrap_or("postgres");
-        let parameters = [
-            ("user", user),
-            ("database", config.get_dbname().unwrap_or(user)),
-            ("replication", "database"),
-            ("client_encoding", "UTF8"),
-            ("options", config.get_options().unwrap_or_default()),
-            (
-                "application_name",
-                config.get_application_name().unwrap_or_default(),
-            ),
-        ];
-        let password = config.get_password().unwrap_or_default();
-        let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
-        self.send(|buffer| frontend::startup_message(parameters, buffer))
-            .await?;
-        loop {
-            let (kind, mut body) = self.reader.next("the login").await?;
-            match kind {
-                b'R' => match body.u32()? {
-                    0 => {}
-                    3 => {
-                        self.send(|buffer| frontend::password_message(password, buffer))
-                            .await?;
-                    }
-                    5 => {
-                        let salt = body.u32()?.to_be_bytes();
-                        let hash = md5_hash(user.as_bytes(), password, salt);
-                        self.send(|buffer| frontend::password_message(hash.as_bytes(), buffer))
-                            .await?;
-                    }
-                    10 => {
-                        let first = scram.message();
-                        self.send(|buffer| {
-                            frontend::sasl_initial_response(SCRAM_SHA_256, first, buffer)
-                        })
-                        .await?;
-                    }
-                    11 => {
-                        scram.update(&body.0).map_err(broken)?;
-                        self.send(|buffer| frontend::sasl_response(scram.message(), buffer))
-                            .await?;
-                    }
-                    12 => scram.finish(&body.0).map_err(broken)?,
-                    _ => {
-                        let method = "an authentication other than a password";
-                        return Err(MirrorError::Protocol(method));
-                    }
-                },
-                b'Z' => return Ok(()),
-                _ => {}
-            }
-        }
-    }
-
-    async fn send(
-        &mut self,
-        encode: impl FnOnce(&mut BytesMut) -> std::io::Result<()>,
-    ) -> Result<(), MirrorError> {
-        let mut buffer = BytesMut::new();
-        encode(&mut buffer).map_err(broken)?;
-        self.writer.write_all(&buffer).await.map_err(broken)
+    pub(crate) async fn open(source: &Endpoint) -> Result<Self, MirrorError> {
+        let client = Client::connect(source, &[("replication", "database")]).await;
+        Ok(Self(client.map_err(|error| failure("the login", error))?))
     }
 
     /// Creates a slot. Waits until all transactions that write now have ended.
     pub(crate) async fn create_slot(&mut self, slot: &str) -> Result<NewSlot, MirrorError> {
         let statement = format!("CREATE_REPLICATION_SLOT {slot} LOGICAL pgoutput EXPORT_SNAPSHOT");
-        self.send(|buffer| frontend::query(&statement, buffer))
-            .await?;
-        let mut created = None;
-        loop {
-            let (kind, mut body) = self.reader.next("CREATE_REPLICATION_SLOT").await?;
-            match kind {
-                b'D' => {
-                    let _columns = body.u16()?;
-                    let _name = body.bytes()?;
-                    let position = text(body.bytes()?)?.parse();
-                    created = Some(NewSlot {
-                        position: position.map_err(|_| MirrorError::Protocol("an invalid LSN"))?,
-                        snapshot: text(body.bytes()?)?,
-                    });
-                }
-                b'Z' => return created.ok_or(MirrorError::Protocol("no answer to a new slot")),
-                _ => {}
-            }
-        }
+        let rows = self
+            .0
+            .query(&statement)
+            .await
+            .map_err(|error| failure("CREATE_REPLICATION_SLOT", error))?;
+        let Some([_name, Some(position), Some(snapshot), ..]) = rows.first().map(Vec::as_slice)
+        else {
+            return Err(MirrorError::Protocol("no answer to a new slot"));
+        };
+        Ok(NewSlot {
+            position: position
+                .parse()
+                .map_err(|_| MirrorError::Protocol("an invalid LSN"))?,
+            snapshot: snapshot.clone(),
+        })
     }
 
     /// Streams the transactions that commit after `position`.
     pub(crate) async fn start(
-        mut self,
+        self,
         slot: &str,
         position: PgLsn,
     ) -> Result<ReplicationStream, MirrorError> {
@@ -174,15 +94,17 @@ impl ReplicationConnection {
             "START_REPLICATION SLOT {slot} LOGICAL {position} \
              (proto_version '1', publication_names '{slot}')"
         );
-        self.send(|buffer| frontend::query(&statement, buffer))
-            .await?;
-        while self.reader.next("START_REPLICATION").await?.0 != b'W' {}
+        let (stream, mut buffer) = self.0.into_stream();
+        buffer.reserve(64 << 10);
+        let (reader, mut writer) = tokio::io::split(stream);
+        let mut reader = MessageReader { reader, buffer };
+        let mut query = BytesMut::new();
+        frontend::query(&statement, &mut query).map_err(broken)?;
+        writer.write_all(&query).await.map_err(broken)?;
+        while reader.next("START_REPLICATION").await?.0 != b'W' {}
         let confirmed = Arc::new(watch::Sender::new(position));
-        tokio::spawn(report(self.writer, confirmed.subscribe()));
-        Ok(ReplicationStream {
-            reader: self.reader,
-            confirmed,
-        })
+        tokio::spawn(report(writer, confirmed.subscribe()));
+        Ok(ReplicationStream { reader, confirmed })
     }
 }
 
@@ -324,8 +246,18 @@ fn refusal(statement: &str, mut body: Reader) -> Result<MirrorError, MirrorError
     })
 }
 
-fn text(bytes: Bytes) -> Result<String, MirrorError> {
-    String::from_utf8(bytes.into()).map_err(|_| MirrorError::Protocol("text that is not UTF-8"))
+/// Converts an error of the client.
+fn failure(statement: &str, error: ClientError) -> MirrorError {
+    match error {
+        ClientError::LoginRefused { message, code, .. }
+        | ClientError::Statement { message, code } => MirrorError::Refused {
+            server: Server::Source,
+            statement: statement.to_owned(),
+            message: message.replace('\n', "; "),
+            sqlstate: code,
+        },
+        error => connection_error(error.to_string()),
+    }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]

@@ -204,8 +204,40 @@ pub(crate) async fn target_types(
 
 /// Checks names of types, which become a part of statements.
 fn check_types<'t>(mut names: impl Iterator<Item = &'t String>) -> Result<(), MirrorError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b" ()[],".contains(&byte);
-    if names.all(|name| name.bytes().all(is_allowed)) {
+    const NAMES: [&str; 18] = [
+        "boolean",
+        "bytea",
+        "bigint",
+        "smallint",
+        "integer",
+        "text",
+        "real",
+        "double precision",
+        "character",
+        "character varying",
+        "date",
+        "time without time zone",
+        "timestamp without time zone",
+        "timestamp with time zone",
+        "interval",
+        "numeric",
+        "uuid",
+        "jsonb",
+    ];
+    let is_allowed = |name: &str| {
+        let name = name.strip_suffix("[]").unwrap_or(name);
+        let Some((before, (modifier, after))) = name
+            .split_once('(')
+            .and_then(|(before, rest)| Some((before, rest.split_once(')')?)))
+        else {
+            return NAMES.contains(&name);
+        };
+        modifier
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b',')
+            && NAMES.contains(&[before, after].concat().as_str())
+    };
+    if names.all(|name| is_allowed(name)) {
         return Ok(());
     }
     Err(MirrorError::Protocol("an invalid name of a type"))
@@ -235,5 +267,28 @@ fn column(row: &tokio_postgres::Row) -> Column {
         type_name: row.get(1),
         is_not_null: row.get(2),
         is_key: row.get(3),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn source_cannot_add_expressions_to_a_type() {
+        let check = |name: &str| check_types([name.to_owned()].iter()).is_ok();
+        assert!(
+            ["text[]", "numeric(5,2)", "timestamp(3) with time zone[]"].map(check) == [true; 3]
+        );
+        assert!(
+            [
+                "text check (backup(v) is null)",
+                "text, b text",
+                "numeric(1)(2)",
+                "text default (1)"
+            ]
+            .map(check)
+                == [false; 4]
+        );
     }
 }

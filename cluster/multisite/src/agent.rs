@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::protocol::{Delta, Progress, Repair, SiteReader as _, capture, merge, pull};
 use crate::sql::Connection;
-use crate::{Endpoint, GossipError, TableSpec};
+use crate::{MultisiteError, TableSpec};
+use pyralog_client::{Endpoint, ServerUrl, TlsMode};
 
 /// Rows in a batch. Too low: many commits. Too high: a merge locks many rows, for long.
 const BATCH_ROWS_MAX: usize = 1_000;
@@ -32,7 +33,7 @@ const IMPORT_FAILURES_MAX: u32 = 10;
 /// Steps of a repair between two pulls. Too low: a repair takes long. Too high: new changes wait.
 const REPAIR_STEPS_MAX: usize = 32;
 
-/// Process that replicates the tables of a site.
+/// Task that replicates the tables of a site.
 #[derive(Clone, Debug)]
 pub struct Agent {
     /// Database of the site. The agent needs all privileges on its tables.
@@ -51,7 +52,7 @@ pub enum Event {
     /// The loop has caught up, for the first time or after a failure.
     CaughtUp,
     /// The loop has hit a new kind of error, and retries.
-    Failed(GossipError),
+    Failed(MultisiteError),
 }
 
 /// Summary of the replicated state of a site.
@@ -68,7 +69,7 @@ pub struct Status {
 }
 
 /// Makes a database a site unless it is one, adds tables to it, and imports their rows.
-pub async fn init(local: &Endpoint, tables: &[TableSpec]) -> Result<(), GossipError> {
+pub async fn init(local: &Endpoint, tables: &[TableSpec]) -> Result<(), MultisiteError> {
     let mut writer = Session::new(local);
     writer
         .run(async |store, _| store.set_up(tables).await)
@@ -87,7 +88,7 @@ pub async fn init(local: &Endpoint, tables: &[TableSpec]) -> Result<(), GossipEr
 }
 
 /// Reads the status of a site.
-pub async fn status(endpoint: &Endpoint) -> Result<Status, GossipError> {
+pub async fn status(endpoint: &Endpoint) -> Result<Status, MultisiteError> {
     let read = async |connection: &mut Connection, _| {
         let site = connection.site().await?;
         let is_captured = connection.is_captured(&site).await?;
@@ -108,6 +109,14 @@ pub async fn status(endpoint: &Endpoint) -> Result<Status, GossipError> {
     Session::new(endpoint).run(read).await
 }
 
+/// Checks that nobody can pose as a site: it is on this machine, or its certificate is verified.
+pub fn check_site(url: &ServerUrl) -> Result<(), MultisiteError> {
+    if url.is_local() || url.tls_mode() == TlsMode::VerifyFull {
+        return Ok(());
+    }
+    Err(MultisiteError::Unauthenticated(url.host.clone()))
+}
+
 impl Agent {
     /// Replicates until the future is dropped. Events name the index of their peer, or `None` for the
     /// loop that captures.
@@ -117,11 +126,11 @@ impl Agent {
     pub async fn run(
         &self,
         on_event: impl Fn(Option<usize>, Event),
-    ) -> Result<Infallible, GossipError> {
+    ) -> Result<Infallible, MultisiteError> {
         let writer = Mutex::new(Session::new(&self.local));
         let first = writer.lock().await.capture().await;
         match first {
-            Err(GossipError::Connection(_)) | Ok(_) => {}
+            Err(MultisiteError::Connection(_)) | Ok(_) => {}
             Err(error) if is_transient(&error) => {}
             Err(error) => return Err(error),
         }
@@ -148,11 +157,11 @@ impl Agent {
     /// Repeats a round forever, without a pause while it has work left.
     async fn repeat(
         &self,
-        mut round: impl AsyncFnMut() -> Result<Progress, GossipError>,
+        mut round: impl AsyncFnMut() -> Result<Progress, MultisiteError>,
         report: impl Fn(Event),
     ) -> Infallible {
         // The last event: `Some(None)` is `CaughtUp`.
-        let mut reported: Option<Option<Discriminant<GossipError>>> = None;
+        let mut reported: Option<Option<Discriminant<MultisiteError>>> = None;
         let mut failures: u32 = 0;
         loop {
             match round().await {
@@ -164,7 +173,7 @@ impl Agent {
                     }
                     sleep(self.interval).await;
                 }
-                Err(GossipError::BatchTooLarge) => {}
+                Err(MultisiteError::BatchTooLarge) => {}
                 Err(error) => {
                     failures = failures.saturating_add(1);
                     let kind = Some(discriminant(&error));
@@ -180,8 +189,8 @@ impl Agent {
 }
 
 /// Reports whether an error is transient.
-fn is_transient(error: &GossipError) -> bool {
-    use GossipError::{BatchTooLarge, Conflict, Importing};
+fn is_transient(error: &MultisiteError) -> bool {
+    use MultisiteError::{BatchTooLarge, Conflict, Importing};
     matches!(error, BatchTooLarge | Conflict | Importing)
 }
 
@@ -205,8 +214,8 @@ impl<'a> Session<'a> {
     /// ends its transaction and discards the rest of its results.
     async fn run<T>(
         &mut self,
-        step: impl AsyncFnOnce(&mut Connection, usize) -> Result<T, GossipError>,
-    ) -> Result<T, GossipError> {
+        step: impl AsyncFnOnce(&mut Connection, usize) -> Result<T, MultisiteError>,
+    ) -> Result<T, MultisiteError> {
         let attempt = async {
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
@@ -219,16 +228,16 @@ impl<'a> Session<'a> {
         let result = timeout(STEP_TIMEOUT, attempt).await;
         self.limit = match &result {
             Ok(Ok(_)) => BATCH_ROWS_MAX.min(self.limit + self.limit.div_ceil(4)),
-            Ok(Err(GossipError::BatchTooLarge)) | Err(_) => self.limit.div_ceil(4),
+            Ok(Err(MultisiteError::BatchTooLarge)) | Err(_) => self.limit.div_ceil(4),
             Ok(Err(_)) => self.limit,
         };
         result.unwrap_or_else(|_| {
             let cause = format!("no response within {} s", STEP_TIMEOUT.as_secs());
-            Err(GossipError::Connection(cause))
+            Err(MultisiteError::Connection(cause))
         })
     }
 
-    async fn capture(&mut self) -> Result<Progress, GossipError> {
+    async fn capture(&mut self) -> Result<Progress, MultisiteError> {
         self.run(async |store, limit| capture(store, limit).await)
             .await
     }
@@ -249,7 +258,7 @@ struct PeerReplicator<'a, 'w> {
 
 impl PeerReplicator<'_, '_> {
     /// Pulls and merges a batch. If it was the last one, continues a repair that is due.
-    async fn round(&mut self) -> Result<Progress, GossipError> {
+    async fn round(&mut self) -> Result<Progress, MultisiteError> {
         let site = self.local.run(async |local, _| local.site().await).await?;
         let pulled = self
             .peer
@@ -275,7 +284,7 @@ impl PeerReplicator<'_, '_> {
         result.map(|()| Progress::Done)
     }
 
-    async fn continue_repair(&mut self, repair: &mut Repair) -> Result<(), GossipError> {
+    async fn continue_repair(&mut self, repair: &mut Repair) -> Result<(), MultisiteError> {
         for _ in 0..REPAIR_STEPS_MAX {
             if repair.is_finished() {
                 break;
@@ -292,7 +301,7 @@ impl PeerReplicator<'_, '_> {
         Ok(())
     }
 
-    async fn merge(&mut self, delta: &Delta) -> Result<(), GossipError> {
+    async fn merge(&mut self, delta: &Delta) -> Result<(), MultisiteError> {
         loop {
             let mut writer = self.writer.lock().await;
             match writer
@@ -303,7 +312,7 @@ impl PeerReplicator<'_, '_> {
                 Ok(Progress::Partial) => {}
                 Err(error) => {
                     // The local rows may be larger than those that replace them.
-                    if matches!(error, GossipError::BatchTooLarge) {
+                    if matches!(error, MultisiteError::BatchTooLarge) {
                         self.peer.limit = delta.row_count().div_ceil(4).max(1);
                     }
                     return Err(error);

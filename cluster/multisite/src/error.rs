@@ -6,7 +6,7 @@ use crate::protocol::{CLOCK_DRIFT_MAX, ROW_BYTES_MAX};
 
 /// Failure of a step of replication. It loses nothing: the step can be repeated.
 #[derive(Debug, thiserror::Error)]
-pub enum GossipError {
+pub enum MultisiteError {
     /// The database is unreachable, or unavailable for now.
     #[error("no connection to the database: {0}")]
     Connection(String),
@@ -14,10 +14,14 @@ pub enum GossipError {
     #[error("the database returned an error: {0}")]
     Refused(String),
     /// A remote server has no trusted certificate.
-    #[error("cannot authenticate the server {0}; pass its certificate with --trusted-certs")]
+    #[error(
+        "a peer on another machine must be authenticated; remove sslmode from the URL of {0}, and add sslrootcert=FILE with its certificate"
+    )]
     Unauthenticated(String),
     /// The database is not a site.
-    #[error("the database is not set up for gossip replication; run `pyralog gossip init` for it")]
+    #[error(
+        "the database is not set up for multi-site replication; run `pyralog db multisite init` for it"
+    )]
     NotInitialized,
     /// A table cannot be replicated as it is defined.
     #[error("cannot replicate table {table}: {problem}")]
@@ -47,9 +51,7 @@ pub enum GossipError {
     )]
     Conflict,
     /// This site or the peer is reading the rows that its tables had before.
-    #[error(
-        "one of the sites is importing its tables; wait for `pyralog gossip run` to finish the import"
-    )]
+    #[error("one of the sites is importing its tables; wait for its node to finish the import")]
     Importing,
     /// The sites have different tables.
     #[error(
@@ -80,7 +82,7 @@ pub enum GossipError {
     Random(getrandom::Error),
 }
 
-impl From<tokio_postgres::Error> for GossipError {
+impl From<tokio_postgres::Error> for MultisiteError {
     fn from(error: tokio_postgres::Error) -> Self {
         let Some(response) = error.as_db_error() else {
             return Self::Connection(match std::error::Error::source(&error) {

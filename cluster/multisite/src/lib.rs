@@ -33,6 +33,6 @@ mod error;
 mod protocol;
 mod sql;
 
-pub use agent::{Agent, Event, Status, init, status};
-pub use error::GossipError;
-pub use sql::{Endpoint, TableSpec};
+pub use agent::{Agent, Event, Status, check_site, init, status};
+pub use error::MultisiteError;
+pub use sql::TableSpec;

@@ -12,21 +12,19 @@ mod replica;
 mod setup;
 mod store;
 
-use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt as _};
-use pyralog_client::TrustedCertificates;
+use pyralog_client::Endpoint;
 use tokio::task::JoinHandle;
-use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::types::{FromSql, ToSql, Type};
-use tokio_postgres::{Client, Config, NoTls, Row};
+use tokio_postgres::{Client, Row};
 
 pub use setup::TableSpec;
 
 use self::catalog::Catalog;
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Version of the encoding of the replicated state.
 const FORMAT: i32 = 1;
@@ -36,60 +34,30 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// Settings of each session. The first ones make names and values independent of the role. The timeouts
 /// limit how long an agent that waits or hangs keeps rows locked.
 const SETTINGS: &str = "SET search_path = pg_catalog; SET timezone = 'UTC'; SET extra_float_digits = 1;
-    SET pyralog.engine = row; SET lock_timeout = '1s'; SET idle_in_transaction_session_timeout = '30s'";
+    SET pyralog.engine = row; SET lock_timeout = '1s'; SET idle_in_transaction_session_timeout = '30s';
+    SET pyralog.restricted = on";
 
 /// Parameter of a statement.
 type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
-/// Address of a database, with the means to authenticate both sides.
-#[derive(Clone, Debug)]
-pub struct Endpoint {
-    config: Config,
-    trusted: Option<TrustedCertificates>,
-}
-
-impl Endpoint {
-    /// Creates an endpoint for the first host of `config`. With `trusted`, the server must use TLS and
-    /// have such a certificate. Without, it must be on this machine.
-    pub fn new(
-        mut config: Config,
-        trusted: Option<TrustedCertificates>,
-    ) -> Result<Self, GossipError> {
-        if let (Some(Host::Tcp(host)), None) = (config.get_hosts().first(), &trusted) {
-            let address = host.parse::<IpAddr>();
-            if host != "localhost" && !address.is_ok_and(|address| address.is_loopback()) {
-                return Err(GossipError::Unauthenticated(host.clone()));
-            }
-        }
-        config.application_name("pyralog gossip");
-        Ok(Self { config, trusted })
-    }
-}
-
 /// Session with a database. Dropping it closes the socket, which rolls back its transaction.
 pub(crate) struct Connection {
     client: Client,
-    socket: JoinHandle<Result<(), tokio_postgres::Error>>,
+    socket: JoinHandle<()>,
     /// Definitions, once a transaction has read them.
     catalog: Option<Arc<Catalog>>,
 }
 
 impl Connection {
-    pub(crate) async fn open(endpoint: &Endpoint) -> Result<Self, GossipError> {
-        let mut config = endpoint.config.clone();
-        let stream = match &endpoint.trusted {
-            Some(trusted) => pyralog_client::connect_verified(&config, trusted).await,
-            None => pyralog_client::connect(&config)
-                .await
-                .map(|(stream, _)| stream),
-        };
-        let stream = stream.map_err(|error| GossipError::Connection(error.to_string()))?;
-        // The stream has TLS already.
-        config.ssl_mode(SslMode::Disable);
-        let (client, socket) = config.connect_raw(stream, NoTls).await?;
+    pub(crate) async fn open(endpoint: &Endpoint) -> Result<Self, MultisiteError> {
+        let mut endpoint = endpoint.clone();
+        "pyralog multisite".clone_into(&mut endpoint.url.application_name);
+        let session = endpoint.connect_driver().await;
+        let (client, socket) =
+            session.map_err(|error| MultisiteError::Connection(error.to_string()))??;
         let connection = Self {
             client,
-            socket: tokio::spawn(socket),
+            socket,
             catalog: None,
         };
         connection.client.batch_execute(SETTINGS).await?;
@@ -101,7 +69,7 @@ impl Connection {
         &self,
         sql: &str,
         parameters: &[Parameter<'_>],
-    ) -> Result<Vec<Row>, GossipError> {
+    ) -> Result<Vec<Row>, MultisiteError> {
         Ok(self.client.query_typed(sql, parameters).await?)
     }
 
@@ -110,7 +78,7 @@ impl Connection {
         &self,
         sql: &str,
         parameters: &[Parameter<'_>],
-    ) -> Result<Vec<Row>, GossipError> {
+    ) -> Result<Vec<Row>, MultisiteError> {
         let parameters = parameters.iter().cloned();
         let rows = self.client.query_typed_raw(sql, parameters).await?;
         read_batch(rows, Row::raw_size_bytes).await
@@ -127,13 +95,13 @@ impl Drop for Connection {
 async fn read_batch<T>(
     stream: impl Stream<Item = Result<T, tokio_postgres::Error>>,
     bytes_of: impl Fn(&T) -> usize,
-) -> Result<Vec<T>, GossipError> {
+) -> Result<Vec<T>, MultisiteError> {
     let mut stream = pin!(stream);
     let (mut rows, mut bytes) = (Vec::new(), 0);
     while let Some(row) = stream.try_next().await? {
         bytes += bytes_of(&row);
         if bytes > BATCH_BYTES_MAX && !rows.is_empty() {
-            return Err(GossipError::BatchTooLarge);
+            return Err(MultisiteError::BatchTooLarge);
         }
         rows.push(row);
     }
@@ -141,15 +109,15 @@ async fn read_batch<T>(
 }
 
 /// Returns a column of a result.
-fn column<'r, T: FromSql<'r>>(row: &'r Row, index: usize) -> Result<T, GossipError> {
+fn column<'r, T: FromSql<'r>>(row: &'r Row, index: usize) -> Result<T, MultisiteError> {
     let value = row.try_get(index);
-    value.map_err(|_| GossipError::Corrupt("a column has an unexpected type or is NULL"))
+    value.map_err(|_| MultisiteError::Corrupt("a column has an unexpected type or is NULL"))
 }
 
 /// Decodes a `bytea` column.
-fn decode<T: borsh::BorshDeserialize>(row: &Row, index: usize) -> Result<T, GossipError> {
+fn decode<T: borsh::BorshDeserialize>(row: &Row, index: usize) -> Result<T, MultisiteError> {
     let value = borsh::from_slice(column(row, index)?);
-    value.map_err(|_| GossipError::Corrupt("a value has an unknown encoding"))
+    value.map_err(|_| MultisiteError::Corrupt("a value has an unknown encoding"))
 }
 
 fn encode(value: &impl borsh::BorshSerialize) -> Vec<u8> {

@@ -48,7 +48,7 @@ pub enum OpenError {
     /// The directory was copied, moved to another file system or restored from a backup.
     #[error(
         "{} is a copy: the original of worker {worker} may have issued more ids since; use the \
-         original, or create a database from the copy: pyralog db restore FROM TO",
+         original, or create a database from the copy: pyralog-node data restore FROM TO",
         dir.display()
     )]
     Copied {

@@ -1,13 +1,14 @@
 //! Accepts connections and ends them.
 
 use std::future::Future;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use pgwire::messages::PgWireBackendMessage;
+use pgwire::tokio::server::MaybeTls;
 use pyralog_io::listener::{ConnectionLimit, accept, configure_socket};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, UnixStream};
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -15,6 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::clients::{Registration, Registry};
 use crate::connection::Connection;
 use crate::error::SqlError;
+use crate::local::LocalListener;
 use crate::session::{Backend, Login};
 use crate::settings::Settings;
 use crate::startup;
@@ -23,6 +25,8 @@ use crate::stream::{Failure, MessageStream};
 /// Silence after which the system checks whether a client still exists. Too low: traffic. Too
 /// high: a client that lost power keeps its locks.
 const KEEPALIVE_IDLE: Duration = Duration::from_mins(1);
+/// Address that stands for the tasks of this process. No client shares its limits.
+const LOCAL_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// State that all connections share.
 pub(crate) struct Server<B> {
@@ -67,7 +71,8 @@ pub async fn serve<B: Backend>(
                 log_panic(result);
                 continue;
             }
-            accepted = accept(&listener) => accepted,
+            (socket, address) = accept(&listener) => (MaybeTls::Plain(socket), address),
+            Some(socket) = accept_local(server.settings.local.as_ref()) => (MaybeTls::Unix(socket), LOCAL_ADDRESS),
         };
         // Registered here, so that a connection cannot miss the end of the server.
         let registration = match server.registry.register() {
@@ -102,6 +107,10 @@ pub async fn serve<B: Backend>(
     }
 }
 
+async fn accept_local(listener: Option<&LocalListener>) -> Option<UnixStream> {
+    listener?.accept().await
+}
+
 async fn join_all(tasks: &mut JoinSet<()>) {
     while let Some(result) = tasks.join_next().await {
         log_panic(result);
@@ -116,11 +125,13 @@ fn log_panic(result: Result<(), JoinError>) {
 
 async fn serve_client<B: Backend>(
     server: &Server<B>,
-    socket: TcpStream,
+    socket: MaybeTls,
     address: SocketAddr,
     registration: Registration,
 ) {
-    if let Err(error) = configure_socket(&socket, KEEPALIVE_IDLE) {
+    if let MaybeTls::Plain(socket) = &socket
+        && let Err(error) = configure_socket(socket, KEEPALIVE_IDLE)
+    {
         tracing::debug!(%address, %error, "cannot configure a socket");
         return;
     }

@@ -38,6 +38,8 @@ pub struct Settings {
     pub drain_timeout: Duration,
     /// Time that sessions have to react when the server stops.
     pub shutdown_timeout: Duration,
+    /// Source of connections from this process, which are trusted.
+    pub local: Option<crate::LocalListener>,
 }
 
 impl Settings {
@@ -52,6 +54,7 @@ impl Settings {
             idle_timeout: None,
             write_timeout: Duration::from_mins(5),
             server_number: 0,
+            local: None,
             drain_timeout: Duration::ZERO,
             shutdown_timeout: Duration::from_secs(10),
         }

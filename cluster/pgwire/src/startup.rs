@@ -22,7 +22,6 @@ use pgwire::messages::{
 };
 use pgwire::tokio::server::MaybeTls;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
 use crate::error::SqlError;
 use crate::scram::ScramVerifier;
@@ -43,14 +42,15 @@ const PROTOCOL_VERSION: i32 = 3 << 16;
 pub(crate) struct ClientStartup {
     message: Startup,
     is_encrypted: bool,
+    /// Whether the client is a task of this process.
+    is_local: bool,
 }
 
 /// Negotiates encryption and reads the startup message. Returns `None` after a cancel request.
 pub(crate) async fn open<B>(
     server: &Server<B>,
-    socket: TcpStream,
+    mut transport: MaybeTls,
 ) -> io::Result<Option<(MessageStream, ClientStartup)>> {
-    let mut transport = MaybeTls::Plain(socket);
     let mut request_count = 0;
     let mut packet = loop {
         let packet = read_packet(&mut transport).await?;
@@ -88,6 +88,7 @@ pub(crate) async fn open<B>(
         }
         Ok(Some(PgWireFrontendMessage::Startup(message))) => {
             let is_encrypted = matches!(transport, MaybeTls::Tls(_));
+            let is_local = matches!(transport, MaybeTls::Unix(_));
             let stream = MessageStream::new(
                 transport,
                 server.settings.limits.message_bytes_max,
@@ -96,6 +97,7 @@ pub(crate) async fn open<B>(
             let startup = ClientStartup {
                 message,
                 is_encrypted,
+                is_local,
             };
             Ok(Some((stream, startup)))
         }
@@ -136,19 +138,21 @@ impl ClientStartup {
     ) -> Result<Login, Failure> {
         let is_encrypted = self.is_encrypted;
         self.negotiate_version(stream)?;
+        let authentication = if self.is_local {
+            &Authentication::Trust
+        } else {
+            &server.settings.authentication
+        };
         let login = Login {
             process_id,
-            is_password_checked: matches!(
-                server.settings.authentication,
-                Authentication::Scram { .. }
-            ),
+            is_password_checked: matches!(authentication, Authentication::Scram { .. }),
             ..login(self.message.parameters, address, is_encrypted)?
         };
-        if server.settings.is_tls_required && !is_encrypted {
+        if server.settings.is_tls_required && !is_encrypted && !self.is_local {
             let message = "the server requires TLS: connect with sslmode=require";
             return Err(SqlError::fatal("28000", message).into());
         }
-        if let Authentication::Scram { secret } = &server.settings.authentication {
+        if let Authentication::Scram { secret } = authentication {
             let tls = server.settings.tls.as_ref().filter(|_| is_encrypted);
             let binding = tls.and_then(|tls| tls.scram.as_ref());
             let verifier = async {

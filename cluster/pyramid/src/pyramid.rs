@@ -183,6 +183,11 @@ impl Pyramid {
         )?)
     }
 
+    /// Returns the failure of the disk after which the store refuses writes, if there was one.
+    pub fn stopped(&self) -> Option<&StoreStopped> {
+        self.shared.database.stopped()
+    }
+
     /// Opens the database in a directory that must contain one.
     pub fn open_existing(dir: &Path, options: Options) -> Result<Self, OpenError> {
         if KvDatabase::<Metadata>::exists(dir)? {

@@ -65,10 +65,10 @@ pub use format::{LogPosition, MEMBER_COUNT_MAX};
 pub use group::{ElectionTiming, Group, GroupStatus, Role};
 pub use host::{RaftHost, RequestHandler};
 pub use log::{LogStore, OpenError};
-pub use message::{FORWARDED_BYTES_MAX, FORWARDED_RESPONSE_BYTES_MAX, SERVICE_BYTES_MAX};
+pub use message::{FORWARDED_BYTES_MAX, FORWARDED_RESPONSE_BYTES_MAX};
 pub use state_machine::{
     Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine,
 };
 pub use tcp::TcpNetwork;
 pub use transport::{ConnectionClass, Peer};
-pub use types::{ADDRESS_BYTES_MAX, COMMAND_BYTES_MAX, GroupId, Member, MemberId};
+pub use types::{COMMAND_BYTES_MAX, GroupId, Member, MemberId};

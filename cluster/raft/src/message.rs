@@ -9,6 +9,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+pub(crate) use pyralog_members::SERVICE_BYTES_MAX;
 use pyralog_primitives::codec::{self, BoundError, Canonical, List};
 
 use crate::format::{EntryFormat, LogPosition, VoteFormat};
@@ -23,10 +24,6 @@ pub(crate) const APPEND_COUNT_MAX: usize = 4 * 1024;
 pub(crate) const HEARTBEAT_COUNT_MAX: usize = 16 * 1024;
 /// Maximum length of a message: the longest command, or many short ones.
 pub(crate) const MESSAGE_BYTES_MAX: usize = COMMAND_BYTES_MAX + 4 * 1024 * 1024;
-
-/// Maximum length of a request of the layer above, and of its response. Too low: clusters with many members
-/// fail. Too high: a response takes much memory.
-pub const SERVICE_BYTES_MAX: usize = 64 * 1024;
 
 /// Maximum length of a forwarded request: the longest command, with its envelope.
 pub const FORWARDED_BYTES_MAX: usize = COMMAND_BYTES_MAX + 1024 * 1024;
@@ -301,5 +298,27 @@ impl TransferOutcome {
                 actual: log_id(actual),
             }),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn envelopes_of_service_requests_have_the_tags_that_clients_use() {
+        let empty = || codec::Bytes::new(Vec::new()).unwrap();
+        assert_eq!(
+            Message::Service(empty()).encode()[0],
+            pyralog_members::REQUEST_TAG
+        );
+        assert_eq!(
+            Response::Service(empty()).encode()[0],
+            pyralog_members::RESPONSE_TAG
+        );
+        assert_eq!(
+            Response::UnknownMember.encode(),
+            [pyralog_members::UNKNOWN_MEMBER_TAG]
+        );
     }
 }

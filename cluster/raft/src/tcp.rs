@@ -11,9 +11,7 @@
 //! number of connections. Unauthenticated connections evict each other, so a flood from few addresses cannot lock members out.
 
 mod connection;
-mod frame;
 mod server;
-mod tls;
 
 #[cfg(test)]
 mod tests;
@@ -33,7 +31,7 @@ use crate::message::{Message, Response};
 use crate::transport::{CallError, Class, ConnectionClass, Peer, Transport};
 use crate::types::{Member, MemberId};
 use connection::Call;
-use tls::Tls;
+use pyralog_members::tls::Tls;
 
 /// Memory for the requests under way on a connection. Too low: long commands wait for each other. Too
 /// high: an unreachable member takes much memory.

@@ -11,15 +11,13 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftTypeConfig, impls};
+pub(crate) use pyralog_members::ADDRESS_BYTES_MAX;
 use pyralog_primitives::PublicKey;
 use pyralog_primitives::codec::BoundError;
 
 /// Maximum length of a command. Too low: large transactions fail. Too high: a command delays all
 /// others of its group for long.
 pub const COMMAND_BYTES_MAX: usize = 512 * 1024 * 1024;
-/// Maximum length of the address of a member. Too low: long host names fail. Too high: memberships
-/// take space in each applied batch.
-pub const ADDRESS_BYTES_MAX: usize = 255;
 
 macro_rules! ids {
     ($($(#[$doc:meta])* $name:ident;)*) => {

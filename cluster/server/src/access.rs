@@ -1,6 +1,6 @@
 //! Authentication and encryption of the clients of a database server.
 //!
-//! Invariant: a non-loopback listener requires passwords, and TLS unless `--no-tls` is set.
+//! Invariant: a non-loopback listener requires passwords, and TLS unless the operator allows plaintext.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -30,27 +30,34 @@ pub struct AccessOptions {
 pub enum AccessError {
     /// Other machines would need no password.
     #[error(
-        "other machines can reach {0}, so clients need passwords: add --auth scram-sha-256, and at \
-         first --password-file FILE with a password for the user postgres"
+        "database.listen: other machines can reach {0}, so clients need passwords: set database.auth to \"scram-sha-256\""
     )]
     TrustOnNetwork(SocketAddr),
     /// Other machines would connect without TLS.
     #[error(
-        "other machines can reach {0}, so connections need encryption: add --tls-cert FILE and \
-         --tls-key FILE, or --no-tls if the network is private"
+        "database.listen: clients of {0} need a certificate: set both database.tls_cert and database.tls_key, or database.allow_plaintext if the network is private"
     )]
     NoTls(SocketAddr),
     /// The certificate or its key is missing.
-    #[error("TLS needs both --tls-cert and --tls-key")]
+    #[error("database.tls_cert and database.tls_key must be set together")]
     IncompleteTls,
+    /// Both TLS and plaintext are requested.
+    #[error(
+        "with database.tls_cert, other machines must use TLS; remove it, or database.allow_plaintext"
+    )]
+    TlsAndPlaintext,
     /// The certificate cannot be loaded.
-    #[error(transparent)]
+    #[error("database.tls_cert: {0}")]
     Tls(#[from] TlsError),
     /// The password is empty.
-    #[error("the password file is empty; write the password into its first line")]
+    #[error(
+        "database.password_file: the first line of the file is empty; write the password into it"
+    )]
     EmptyPassword,
     /// Nobody could log in.
-    #[error("no user has a password; set that of the user postgres with --password-file FILE")]
+    #[error(
+        "database.auth: no user of the SQL database has a password; write one for the user postgres into the first line of a file, and set database.password_file to its path"
+    )]
     NoPasswords,
     /// The passwords cannot be read or set.
     #[error(transparent)]
@@ -78,6 +85,7 @@ impl Access {
             return Err(AccessError::TrustOnNetwork(options.address));
         }
         let tls = match (&options.tls_cert, &options.tls_key) {
+            (Some(_), _) if options.allows_plaintext => return Err(AccessError::TlsAndPlaintext),
             (Some(certificate), Some(key)) => Some(Tls::load(certificate, key)?),
             (None, None) if is_local || options.allows_plaintext => None,
             (None, None) => return Err(AccessError::NoTls(options.address)),
@@ -94,7 +102,11 @@ impl Access {
     }
 
     /// Sets the password of the superuser in the database with this directory. Returns the settings of its server.
-    pub async fn prepare(&self, database: &Database, dir: &Path) -> Result<Settings, AccessError> {
+    pub(crate) async fn prepare(
+        &self,
+        database: &Database,
+        dir: &Path,
+    ) -> Result<Settings, AccessError> {
         let password = self
             .options
             .password

@@ -109,6 +109,11 @@ impl MemberGateway {
         }
     }
 
+    /// Reports whether a leader with a majority has responded a moment ago.
+    pub(crate) fn is_registered(&self) -> bool {
+        matches!(*self.state.borrow(), State::Registered(..))
+    }
+
     /// Logs each time that this member has no leader for long, until the future is dropped.
     async fn log_outages(&self) {
         let mut state = self.state.subscribe();

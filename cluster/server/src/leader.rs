@@ -13,8 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use pyralog_members::SERVICE_BYTES_MAX;
 use pyralog_pyramid::CommandLog as _;
-use pyralog_raft::{Group, SERVICE_BYTES_MAX};
+use pyralog_raft::Group;
 use pyralog_session::{Database, Epoch, LeaderService, PeerNotification, Request};
 use tokio::sync::{Notify, RwLock, watch};
 use tokio::time::{Instant, sleep, timeout};

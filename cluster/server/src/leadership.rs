@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use pyralog_pyramid::CommandLog as _;
 use pyralog_raft::{Group, Role};
 use pyralog_session::{Database, LeaderService};
@@ -15,13 +14,11 @@ use tracing::info;
 use crate::leader::{EPOCH_TIMEOUT, Leader, LocalLeader};
 use crate::member::MemberError;
 use crate::raft_log::{LEASE, RaftLog};
+use crate::server::LeaderTasks;
 
 /// Interval at which the member polls its Raft role. Too low: CPU time. Too high: a new leader serves clients
 /// later.
 const ROLE_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Function that starts a task which must run on the leader only, such as anchoring the database.
-pub type LeaderTask = Arc<dyn Fn(&Database) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Everything that this member needs to lead the cluster.
 pub(crate) struct Leadership {
@@ -30,7 +27,7 @@ pub(crate) struct Leadership {
     pub(crate) group: Group,
     pub(crate) log: Arc<RaftLog>,
     pub(crate) current: LocalLeader,
-    pub(crate) task: Option<LeaderTask>,
+    pub(crate) tasks: LeaderTasks,
 }
 
 impl Leadership {
@@ -78,9 +75,7 @@ impl Leadership {
             return Ok(());
         }
         let service = LeaderService::open(&self.database, EPOCH_TIMEOUT)?;
-        if let Some(start) = &self.task {
-            task.spawn(start(&self.database));
-        }
+        *task = self.tasks.start(&self.database);
         let (log, group) = (Arc::clone(&self.log), self.group.clone());
         let new = Leader::new(self.number, self.database.clone(), service, log, group);
         let leader = leader.insert(Arc::new(new));

@@ -1,6 +1,6 @@
-//! Database server that several machines replicate.
+//! Database server, on one machine or replicated on several. [`Server::start`] is the only way to start one.
 //!
-//! Each machine runs a [`Member`] with a complete copy of the database, and executes the SQL of its own clients
+//! In a cluster, each machine runs a member with a complete copy of the database, and executes the SQL of its own clients
 //! on it. One member, the leader, keeps the locks and sequences, and orders the commits. The sessions of each
 //! member reach it through their *gateway*:
 //!
@@ -10,7 +10,7 @@
 //! | 2. execute the statement on the rows of this member | `ClientSession::execute` | `cluster/session` |
 //! | 3. lock the rows that it changes | `MemberGateway::call` ⇒ `Leader::handle` | `gateway.rs`, `leader.rs` |
 //! | 4. at `COMMIT`, the leader proposes the write set | `Leader::handle` → `RaftLog::propose` | `leader.rs`, `raft_log.rs` |
-//! | 5. all members apply it | `Replica::apply` | `replica.rs` |
+//! | 5. all members apply it | `PartitionCopy::apply` | `replica.rs` |
 //!
 //! Members also run parts of each other's large queries (`tasks.rs`). New machines join with a token (`join.rs`).
 //!
@@ -28,14 +28,12 @@
 //! first start; older data are not.
 
 mod access;
-mod cluster_client;
 mod forwarded;
 mod gateway;
 mod join;
 mod leader;
 mod leadership;
 mod member;
-mod member_dir;
 mod membership;
 mod message;
 mod raft_log;
@@ -43,19 +41,10 @@ mod raft_member;
 mod refuse;
 mod registry;
 mod replica;
+mod server;
 mod tasks;
 
 pub use access::{Access, AccessError, AccessOptions};
-pub use cluster_client::{
-    ChangeClusterError, ClusterClient, ClusterStatus, KnownMember, KnownObelisk,
-};
-pub use join::{InvalidToken, JoinError, JoinToken};
-pub use leadership::LeaderTask;
-pub use member::{Member, MemberError};
-pub use member_dir::{
-    ClusterMember, ClusterSettings, MemberDir, MemberDirError, create_empty_dir, load_keeper_key,
-    parse_member_addresses,
-};
-pub use membership::{MemberEntry, MemberStatus};
+pub use member::MemberError;
 pub use raft_member::RaftMember;
-pub use registry::{JoinRole, ObeliskMember};
+pub use server::{LeaderTask, Server, ServerError, ServerHandle, ServerServices, ServerSettings};

@@ -5,14 +5,16 @@ use std::net::TcpListener as StdListener;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use pyralog_kv::Options;
 use pyralog_obelisk::WorkerId;
-use pyralog_pgwire::Settings;
 use pyralog_pyramid::ClusterId;
 use pyralog_raft::{Group, MembershipError, Role, StartError};
-use pyralog_session::{Database, Gateway, ROWS, WeakDatabase};
-use pyralog_sql::catalog::Name;
+use pyralog_session::{Database, Gateway, MemberStorage, ROWS, Services, WeakDatabase};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -20,13 +22,14 @@ use tracing::{info, warn};
 use crate::forwarded::ForwardedHandler;
 use crate::gateway::{LEADER_TIMEOUT, MemberGateway};
 use crate::leader::LocalLeader;
-use crate::leadership::{LeaderTask, Leadership};
-use crate::member_dir::{MemberDir, MemberDirError};
+use crate::leadership::Leadership;
 use crate::raft_log::RaftLog;
 use crate::raft_member::RaftMember;
 use crate::refuse::refuse_clients;
-use crate::replica::Replica;
+use crate::replica::PartitionCopy;
+use crate::server::{Context, ServerError};
 use crate::tasks::QueryWorker;
+use pyralog_members::{MemberDir, MemberDirError};
 
 /// Interval at which the member checks whether it can continue. Too low: CPU time. Too high: it stops late.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -59,9 +62,6 @@ pub enum MemberError {
         /// Cause.
         source: io::Error,
     },
-    /// The listener for clients cannot be used.
-    #[error("cannot listen for clients: {0}")]
-    Clients(io::Error),
     /// The rows cannot be opened.
     #[error(transparent)]
     Rows(#[from] pyralog_pyramid::OpenError),
@@ -83,25 +83,29 @@ pub enum MemberError {
 }
 
 /// Running member of a cluster.
-pub struct Member {
+pub(crate) struct PyramidMember {
     dir: MemberDir,
     raft: RaftMember,
     log: Arc<RaftLog>,
-    replica: Replica,
+    replica: PartitionCopy,
     leader: LocalLeader,
     worker: QueryWorker,
-    /// Database, while it is open.
-    database: watch::Sender<Option<WeakDatabase>>,
+    /// Task that keeps the rows open until it is stopped.
+    purging: JoinSet<()>,
 }
 
-impl Member {
+impl PyramidMember {
     /// Starts the member with this directory. It replicates the database, but serves no clients yet.
-    pub async fn start(dir: MemberDir) -> Result<Self, MemberError> {
+    pub(crate) async fn start(
+        dir: MemberDir,
+        storage: Options,
+        open: watch::Receiver<Option<WeakDatabase>>,
+    ) -> Result<Self, MemberError> {
         dir.use_for_database()?;
         RaftMember::check_data(&dir, &[ROWS])?;
         let log = Arc::new(RaftLog::new());
         let cluster = ClusterId::new(dir.settings.id);
-        let replica = Replica::open(&dir.path, cluster, Arc::clone(&log))?;
+        let replica = PartitionCopy::open(&dir.path, cluster, storage, Arc::clone(&log))?;
         let raft = RaftMember::start_with_registry(
             &dir,
             Arc::new(replica.clone()),
@@ -110,13 +114,13 @@ impl Member {
         .await?;
         log.set_group(raft.group.clone());
         let leader = LocalLeader::default();
-        let (database, open) = watch::channel(None);
         let worker = QueryWorker::new(open.clone());
         raft.host.set_forwarded_handler(Arc::new(ForwardedHandler {
             leader: leader.clone(),
             worker: worker.clone(),
         }));
-        tokio::spawn(purge_erased_data(raft.group.clone(), replica.clone(), open));
+        let purging =
+            JoinSet::from_iter([purge_erased_data(raft.group.clone(), replica.clone(), open)]);
         Ok(Self {
             dir,
             raft,
@@ -124,19 +128,17 @@ impl Member {
             replica,
             leader,
             worker,
-            database,
+            purging,
         })
     }
 
-    /// Serves clients until `stop` completes, or an operator drains the member. `prepare` returns the settings of the
-    /// server, as soon as the cluster has a leader.
-    pub async fn serve<E: From<MemberError>>(
-        self,
+    /// Serves clients until `stop` completes, or an operator drains the member.
+    pub(crate) async fn serve(
+        mut self,
         listener: StdListener,
-        prepare: impl AsyncFn(&Database) -> Result<Settings, E>,
-        leader_task: Option<LeaderTask>,
-        stop: impl Future<Output = ()> + Send + 'static,
-    ) -> Result<(), E> {
+        context: Context,
+        stop: BoxFuture<'static, ()>,
+    ) -> Result<(), ServerError> {
         let must_stop = self.raft.membership.must_stop.clone();
         let stopped = async move {
             stop.await;
@@ -145,34 +147,27 @@ impl Member {
         let mut stop = self.raft.membership.must_stop.subscribe();
         tokio::spawn(stopped);
         let mut socket = Some(listener);
-        let prepare = async |database: &Database| {
-            let mut settings = prepare(database).await?;
-            settings.server_number = self.dir.number;
-            // A login waits for the leader too.
-            settings.startup_timeout += LEADER_TIMEOUT;
-            settings.drain_timeout = SESSION_DRAIN_TIMEOUT;
-            Ok::<_, E>(settings)
-        };
         // A snapshot of the leader closes the database, and another pass opens it again.
         while let Some(listener) = socket.as_ref().filter(|_| !*stop.borrow()) {
             // Cannot fail: the replica has the sender.
             let _ = self.replica.is_installing().wait_for(|is| !is).await;
             self.raft.check(&self.dir)?;
             let listener = listener.try_clone().and_then(TcpListener::from_std);
-            let listener = listener.map_err(MemberError::Clients)?;
+            let listener = listener.map_err(ServerError::Listener)?;
             let (number, group) = (self.dir.number, &self.raft.group);
             let network = self.raft.membership.network.clone();
             let gateway = MemberGateway::new(number, group.clone(), network, self.leader.clone());
             let gateway = Arc::new(gateway);
-            let database = self.open_database(&gateway).await?;
-            self.database.send_replace(Some(database.downgrade()));
+            let database = self.open_database(&gateway, &context.services).await?;
+            context.gateway.send_replace(Arc::downgrade(&gateway));
+            context.database.send_replace(Some(database.downgrade()));
             let leadership = Leadership {
                 number,
                 database: database.clone(),
                 group: group.clone(),
                 log: Arc::clone(&self.log),
                 current: self.leader.clone(),
-                task: leader_task.clone(),
+                tasks: context.tasks.clone(),
             };
             let (step_down, stepping_down) = watch::channel(false);
             let leadership = tokio::spawn(leadership.run(stepping_down));
@@ -188,9 +183,10 @@ impl Member {
                 }
                 gateway.close().await;
             };
-            let served = serve_clients(listener, database, &*gateway, &prepare, ended).await;
+            let served =
+                serve_clients(listener, database, &*gateway, &context, number, ended).await;
             gateway.close().await;
-            self.database.send_replace(None);
+            context.database.send_replace(None);
             self.worker.cancel_all();
             if let Some(leader) = self.leader.get() {
                 leader.drain().await;
@@ -200,6 +196,7 @@ impl Member {
             leadership.await.map_err(stopped)??;
             served?;
         }
+        self.purging.shutdown().await;
         self.raft.stop().await;
         info!(member = self.dir.number, "stopped");
         Ok(())
@@ -217,15 +214,23 @@ impl Member {
     }
 
     /// Opens the database, as soon as the sessions from before a snapshot have ended.
-    async fn open_database(&self, gateway: &Arc<MemberGateway>) -> Result<Database, MemberError> {
+    async fn open_database(
+        &self,
+        gateway: &Arc<MemberGateway>,
+        services: &Services,
+    ) -> Result<Database, MemberError> {
         let start = Instant::now();
         let worker = WorkerId::new(self.dir.number).expect("a cluster has few members");
         loop {
-            let name = Name::new("pyralog").expect("the name is short");
             let pyramid = self.replica.pyramid();
             let pyramid = pyramid.map_err(|error| MemberError::Stopped(error.to_string()))?;
-            let gateway = Arc::clone(gateway);
-            match Database::open_member(&self.dir.path, name, pyramid, worker, gateway) {
+            let gateway = Arc::clone(gateway) as _;
+            let storage = MemberStorage {
+                pyramid,
+                worker,
+                gateway,
+            };
+            match Database::open_member(&self.dir.path, storage, services.clone()) {
                 Err(error) if error.is_in_use() && start.elapsed() < SESSIONS_TIMEOUT => {
                     sleep(CHECK_INTERVAL).await;
                 }
@@ -236,20 +241,21 @@ impl Member {
 }
 
 /// Serves clients until `ended` completes and their sessions have ended.
-async fn serve_clients<E>(
+async fn serve_clients(
     listener: TcpListener,
     database: Database,
     gateway: &dyn Gateway,
-    prepare: &impl AsyncFn(&Database) -> Result<Settings, E>,
-    ended: impl Future<Output = ()>,
-) -> Result<(), E> {
+    context: &Context,
+    number: u16,
+    ended: impl Future<Output = ()> + Send,
+) -> Result<(), ServerError> {
     let prepared = async {
         let mut attempt = 1;
         loop {
             while gateway.wait_for_read().await.is_err() {
                 sleep(CHECK_INTERVAL).await;
             }
-            match prepare(&database).await {
+            match context.prepare(&database).await {
                 // Usually, the cluster was interrupted meanwhile.
                 Err(_) if attempt < PREPARE_COUNT_MAX => attempt += 1,
                 prepared => return prepared,
@@ -262,19 +268,23 @@ async fn serve_clients<E>(
         refuse_clients(&listener).await
     };
     let mut ended = std::pin::pin!(ended);
-    let settings = tokio::select! {
+    let mut settings = tokio::select! {
         settings = prepared => settings?,
         never = refused => match never {},
         () = &mut ended => return Ok(()),
     };
-    pyralog_pgwire::serve(listener, database, settings, ended).await;
+    settings.server_number = number;
+    // A login waits for the leader too.
+    settings.startup_timeout += LEADER_TIMEOUT;
+    settings.drain_timeout = SESSION_DRAIN_TIMEOUT;
+    pyralog_pgwire::serve(listener, database, settings, ended.boxed()).await;
     Ok(())
 }
 
 /// Purges erased data from the log, the tables and the column cache of this member, until its group stops.
 async fn purge_erased_data(
     group: Group,
-    replica: Replica,
+    replica: PartitionCopy,
     database: watch::Receiver<Option<WeakDatabase>>,
 ) {
     let mut done = (0, 0);

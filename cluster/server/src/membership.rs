@@ -1,6 +1,6 @@
 //! Members of a running cluster, and how they change.
 //!
-//! Members send each other requests beside those of Raft. [`ClusterClient`](crate::ClusterClient) sends the
+//! Members send each other requests beside those of Raft. [`ClusterClient`](pyralog_members::ClusterClient) sends the
 //! same ones with the key of a member, so whoever has the directory of a member can change the cluster.
 //!
 //! Invariants:
@@ -19,10 +19,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use borsh::{BorshDeserialize, BorshSerialize};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, join_all};
-use pyralog_primitives::{Hash, PublicKey};
+use pyralog_primitives::Hash;
 use pyralog_raft::{
     Group, GroupStatus, Member as RaftMember, MemberId, MembershipError, Peer, RequestHandler,
     Role, TcpNetwork,
@@ -32,23 +31,20 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::join::{Admission, now};
-use crate::member_dir::{
-    ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, check_members, has_bootstrap_mark,
-    mark_bootstrapped,
+use pyralog_members::{
+    ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberDir, MemberEntry, MemberStatus,
+    NewMember, OBELISK_WORKER_ID_MIN, RESPONSE_TIMEOUT, Request, Response, check_members,
+    has_bootstrap_mark, mark_bootstrapped,
 };
-use crate::registry::{JoinRole, OBELISK_WORKER_ID_MIN, ObeliskMember, Registry, RegistryCommand};
+
+use crate::join::now;
+use crate::registry::{Registry, RegistryCommand};
 
 /// Interval at which the member polls the membership. Too low: CPU time. Too high: new members wait.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// Minimum time between two requests for unknown keys. Too low: unauthenticated peers cause traffic. Too high:
 /// a member that was away follows a new leader late.
 const KEY_REQUEST_INTERVAL: Duration = Duration::from_secs(1);
-/// Time for the response of a member. Too low: distant members seem to be down. Too high: `pyralog cluster
-/// status` waits for those that are.
-pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Time for the response to a change, for which the leader contacts other members.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval at which a follower checks whether it was removed. Too low: the others may not know a new member
 /// yet, and more messages. Too high: a removed member runs longer.
 const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -56,106 +52,33 @@ const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// load. Too high: commits may wait for it.
 const MISSING_ENTRIES_MAX: u64 = 1_000;
 
-/// Request of a member, or of the command line.
-#[derive(BorshSerialize, BorshDeserialize)]
-pub(crate) enum Request {
-    Status,
-    Add(NewMember),
-    Remove(u16),
-    /// Tells a member that it was removed.
-    Leave,
-    /// Requests a graceful shutdown, if the cluster keeps its quorum without it.
-    Drain,
-    /// Announces that the sender has data.
-    MarkBootstrapped,
-    /// Asks whether the sender has ever announced that.
-    IsBootstrapped,
-    /// Registers the public key of a new join token.
-    AddToken(PublicKey, JoinRole),
-    /// Adds the holder of a token as a replica. Can be repeated.
-    JoinPyramid(NewMember),
-    /// Assigns a worker id to the holder of a token, which has this address.
-    JoinObelisk(String),
-    /// Revokes all join tokens.
-    RevokeTokens,
-}
-
-impl Request {
-    fn is_change(&self) -> bool {
-        !matches!(
-            self,
-            Self::Status | Self::Leave | Self::MarkBootstrapped | Self::IsBootstrapped
-        )
-    }
-}
-
-/// Member without a number.
-#[derive(Clone, BorshSerialize, BorshDeserialize)]
-pub(crate) struct NewMember {
-    pub(crate) client_address: String,
-    pub(crate) peer_address: String,
-    pub(crate) key: PublicKey,
-}
-
-#[derive(BorshSerialize, BorshDeserialize)]
-pub(crate) enum Response {
-    Status(MemberStatus),
-    Added(u16),
-    Done,
-    /// The leader can handle the request.
-    NotLeader,
-    Failed(String),
-    IsBootstrapped(bool),
-    Admitted(Admission),
-}
-
-/// State of a cluster as one member sees it.
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
-pub struct MemberStatus {
-    /// Whether this member leads the cluster, and reaches a majority.
-    pub is_leader: bool,
-    /// Whether the member is about to stop.
-    pub is_draining: bool,
-    /// Index of the last log entry that the member has applied.
-    pub applied: u64,
-    /// All members. Those without a vote do not have all data yet.
-    pub members: Vec<MemberEntry>,
-    /// Obelisk members.
-    pub obelisks: Vec<ObeliskMember>,
-}
-
-/// Member and its role in Raft: voter or learner.
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
-pub struct MemberEntry {
-    /// Member.
-    pub member: ClusterMember,
-    /// Whether it has a vote.
-    pub is_voter: bool,
-}
-
 pub(crate) fn member_id(number: u16) -> MemberId {
     MemberId::new(number.into())
 }
 
-impl ClusterMember {
-    pub(crate) fn to_peer(&self) -> Result<Peer, MembershipError> {
-        let (address, clients) = (self.peer_address.clone(), self.client_address.clone());
-        let member = RaftMember::new(address, clients, self.key);
-        let rejected = |error| MembershipError::Rejected(format!("{error}"));
-        Ok(Peer {
-            id: member_id(self.number),
-            member: member.map_err(rejected)?,
-        })
-    }
+/// Returns a member as Raft addresses it.
+pub(crate) fn to_peer(member: &ClusterMember) -> Result<Peer, MembershipError> {
+    let addressed = RaftMember::new(
+        member.peer_address.clone(),
+        member.client_address.clone(),
+        member.key,
+    );
+    Ok(Peer {
+        id: member_id(member.number),
+        member: addressed.map_err(|error| MembershipError::Rejected(error.to_string()))?,
+    })
+}
 
-    fn from_raft((id, member): (&MemberId, &RaftMember)) -> Option<Self> {
-        Some(Self {
+/// Returns the members of a group.
+fn members_of(status: &GroupStatus) -> impl Iterator<Item = ClusterMember> {
+    status.members.iter().filter_map(|(id, member)| {
+        Some(ClusterMember {
             number: u16::try_from(id.get()).ok()?,
             client_address: member.client_address().to_owned(),
             peer_address: member.address().to_owned(),
             key: member.key(),
         })
-    }
+    })
 }
 
 /// Membership of one member in its cluster. Clones share it.
@@ -195,21 +118,20 @@ impl RequestHandler for Membership {
     }
 }
 
-impl From<MembershipError> for Response {
-    fn from(error: MembershipError) -> Self {
-        match error {
-            MembershipError::NotLeader { .. } => Self::NotLeader,
-            MembershipError::Rejected(cause) => Self::Failed(cause),
-            error => Self::Failed(error.to_string()),
-        }
+/// Returns the response to a change that has failed.
+pub(crate) fn refusal(error: MembershipError) -> Response {
+    match error {
+        MembershipError::NotLeader { .. } => Response::NotLeader,
+        MembershipError::Rejected(cause) => Response::Failed(cause),
+        error => Response::Failed(error.to_string()),
     }
 }
 
 impl Membership {
     async fn respond(&self, from: MemberId, request: Request) -> Response {
-        if u16::try_from(from.get()).is_err() {
+        let Ok(number) = u16::try_from(from.get()) else {
             return self.respond_to_guest(from, request).await;
-        }
+        };
         if request.is_change() && !self.group.status().members.contains_key(&from) {
             return Response::Failed(format!("member {from} was removed from the cluster"));
         }
@@ -221,14 +143,14 @@ impl Membership {
             }
             Request::Drain => return self.drain().await,
             Request::MarkBootstrapped => {
-                let marked = block_in_place(|| mark_bootstrapped(&self.dir, from));
+                let marked = block_in_place(|| mark_bootstrapped(&self.dir, number));
                 return marked.map_or_else(
                     |error| Response::Failed(error.to_string()),
                     |()| Response::Done,
                 );
             }
             Request::IsBootstrapped => {
-                return Response::IsBootstrapped(has_bootstrap_mark(&self.dir, from));
+                return Response::IsBootstrapped(has_bootstrap_mark(&self.dir, number));
             }
             Request::JoinPyramid(_) | Request::JoinObelisk(_) => {
                 return Response::Failed("joining requires a join token".to_owned());
@@ -247,19 +169,16 @@ impl Membership {
             Request::Add(member) => self.add(member).await.map(Response::Added),
             Request::Remove(number) => self.remove(number).await.map(|()| Response::Done),
         };
-        changed.unwrap_or_else(Response::from)
+        changed.unwrap_or_else(refusal)
     }
 
     pub(crate) async fn status(&self) -> MemberStatus {
         let status = self.group.status();
         let is_leader = status.role == Role::Leader
             && timeout(RESPONSE_TIMEOUT / 2, self.group.confirm_leadership()).await == Ok(true);
-        let members = status.members.iter();
-        let members = members.filter_map(|member| {
-            Some(MemberEntry {
-                member: ClusterMember::from_raft(member)?,
-                is_voter: status.voters.contains(member.0),
-            })
+        let members = members_of(&status).map(|member| MemberEntry {
+            is_voter: status.voters.contains(&member_id(member.number)),
+            member,
         });
         MemberStatus {
             is_leader,
@@ -293,10 +212,10 @@ impl Membership {
             key: new.key,
         };
         // Each member must be able to read the list after a restart.
-        let members = status.members.iter().filter_map(ClusterMember::from_raft);
+        let members = members_of(&status);
         let members: Vec<_> = members.chain([member.clone()]).collect();
         check_members(&members).map_err(MembershipError::Rejected)?;
-        self.group.add_learner(member.to_peer()?).await?;
+        self.group.add_learner(to_peer(&member)?).await?;
         // The status follows asynchronously, and the next change depends on it.
         let is_listed = async {
             while !self.group.status().members.contains_key(&member_id(number)) {
@@ -391,7 +310,7 @@ impl Membership {
             .filter(|member| !informed.contains(&member.number));
         let requests = others.map(async |member| {
             let response = self
-                .request(member.to_peer().ok()?, &Request::MarkBootstrapped)
+                .request(to_peer(member).ok()?, &Request::MarkBootstrapped)
                 .await;
             matches!(response, Some(Response::Done)).then_some(member.number)
         });
@@ -462,7 +381,7 @@ impl Membership {
             }
             // A new member first applies memberships from before it was added.
             if status.members.contains_key(&member_id(self.number)) {
-                let members = status.members.iter().filter_map(ClusterMember::from_raft);
+                let members = members_of(&status);
                 let members: Vec<_> = members.collect();
                 if members != settings.members {
                     settings.members = members;
@@ -500,7 +419,7 @@ impl Membership {
     /// Notes that this member was removed while it was down, if a majority of the others does not know it.
     async fn check_removal(&self, known: &[ClusterMember]) {
         let others = known.iter().filter(|member| member.number != self.number);
-        let peers = others.filter_map(|member| member.to_peer().ok());
+        let peers = others.filter_map(|member| to_peer(member).ok());
         let requests = peers.map(|peer| request_from(&self.network, peer, &Request::Status));
         let responses = join_all(requests).await;
         let refused = responses
@@ -515,7 +434,7 @@ impl Membership {
     /// Returns all members that these ones know.
     async fn request_members(&self, known: &[ClusterMember]) -> Vec<ClusterMember> {
         let others = known.iter().filter(|member| member.number != self.number);
-        let peers = others.filter_map(|member| member.to_peer().ok());
+        let peers = others.filter_map(|member| to_peer(member).ok());
         let responses = join_all(peers.map(|peer| self.request(peer, &Request::Status))).await;
         let mut members = BTreeMap::new();
         for response in responses.into_iter().flatten() {
@@ -560,7 +479,7 @@ pub(crate) async fn is_bootstrapped(dir: &MemberDir) -> bool {
         .members
         .iter()
         .filter(|member| member.number != dir.number);
-    let peers = others.filter_map(|member| member.to_peer().ok());
+    let peers = others.filter_map(|member| to_peer(member).ok());
     let requests = peers.map(|peer| request_from(&network, peer, &Request::IsBootstrapped));
     let mut responses = join_all(requests).await.into_iter();
     responses.any(|response| matches!(response, Ok(Response::IsBootstrapped(true))))
@@ -572,11 +491,7 @@ pub(crate) async fn request_from(
     peer: Peer,
     request: &Request,
 ) -> std::io::Result<Response> {
-    let limit = if request.is_change() {
-        CHANGE_TIMEOUT
-    } else {
-        RESPONSE_TIMEOUT
-    };
+    let limit = request.timeout();
     let request = borsh::to_vec(request).expect("writing to memory cannot fail");
     let response = timeout(limit, network.send_request(peer, request)).await??;
     borsh::from_slice(&response)

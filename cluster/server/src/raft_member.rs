@@ -12,10 +12,10 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::member::MemberError;
-use crate::member_dir::{ClusterMember, MemberDir};
-use crate::membership::{Membership, is_bootstrapped, member_id};
+use crate::membership::{Membership, is_bootstrapped, member_id, to_peer};
 use crate::raft_log::LEASE;
 use crate::registry::Registry;
+use pyralog_members::{MemberDir, MemberDirError};
 
 /// The only group.
 const GROUP: GroupId = GroupId::new(1);
@@ -39,6 +39,14 @@ impl RaftMember {
         machine: Arc<dyn StateMachine>,
     ) -> Result<Self, MemberError> {
         Self::start_with_registry(dir, machine, None).await
+    }
+
+    /// Marks the cluster as that of a validator. Fails if it has a database.
+    pub fn use_for_validator(dir: &MemberDir) -> Result<(), MemberDirError> {
+        if dir.path.join(pyralog_session::ROWS).exists() {
+            return Err(MemberDirError::OfDatabase(dir.path.clone()));
+        }
+        dir.use_for_validator()
     }
 
     /// Like [`Self::start`]. If the state machine has a registry, other machines can join with tokens.
@@ -76,7 +84,7 @@ impl RaftMember {
         let group = group.await?;
         // The others wait for the first member, which creates the group.
         if dir.is_unused() && dir.number == 1 && group.status().voters.is_empty() {
-            let peers = dir.settings.members.iter().map(ClusterMember::to_peer);
+            let peers = dir.settings.members.iter().map(to_peer);
             let peers = peers.map(|peer| peer.map(|peer| (peer.id, peer.member)));
             group.initialize(peers.collect::<Result<_, _>>()?).await?;
         }

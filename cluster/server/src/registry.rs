@@ -5,12 +5,11 @@
 //! - applying a command is deterministic: the leader puts the current time into the log entry.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_members::{JoinRole, OBELISK_WORKER_ID_MIN, ObeliskMember};
 use pyralog_obelisk::WorkerId;
 use pyralog_primitives::{PublicKey, TimestampMs};
 use pyralog_raft::MemberId;
 
-/// First worker id for Obelisk members. Pyramid members have lower numbers, which are their worker ids.
-pub(crate) const OBELISK_WORKER_ID_MIN: u16 = 512;
 /// Maximum number of Obelisk members. Too low: less throughput. Too high: each commit writes a long registry.
 const OBELISK_COUNT_MAX: usize = 16;
 /// Maximum number of valid tokens; a further one replaces the oldest. Too low: tokens expire early. Too high: as above.
@@ -19,44 +18,6 @@ const TOKEN_COUNT_MAX: usize = 8;
 const GUEST_ID_MIN: u64 = 1 << 32;
 /// First byte of a log entry with a change. A partition ignores such entries.
 const COMMAND_TAG: u8 = 0x80;
-
-/// Role of a machine that joins a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum JoinRole {
-    /// Replica of the database.
-    Pyramid,
-    /// Worker of the ID service, which gets no rows.
-    Obelisk,
-}
-
-impl JoinRole {
-    /// Returns the role of the member with this number.
-    pub fn of_member(number: u16) -> Self {
-        if number < OBELISK_WORKER_ID_MIN {
-            Self::Pyramid
-        } else {
-            Self::Obelisk
-        }
-    }
-}
-
-impl std::fmt::Display for JoinRole {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Pyramid => "pyramid",
-            Self::Obelisk => "obelisk",
-        })
-    }
-}
-
-/// Process that issues ids to applications.
-#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub struct ObeliskMember {
-    /// Worker id.
-    pub number: u16,
-    /// Host and port for clients.
-    pub address: String,
-}
 
 /// Public part of a join token.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

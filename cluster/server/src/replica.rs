@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use borsh::BorshDeserialize as _;
 use bytes::Bytes;
+use pyralog_io::file::sync_dir;
 use pyralog_kv::Options;
 use pyralog_pyramid::{ClusterId, PartitionId, Pyramid};
 use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
@@ -42,11 +43,12 @@ const CONTENT: u8 = 1;
 
 /// Copy of the database on this member. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Replica(Arc<Parts>);
+pub(crate) struct PartitionCopy(Arc<Parts>);
 
 struct Parts {
     dir: PathBuf,
     cluster: ClusterId,
+    storage: Options,
     log: Arc<RaftLog>,
     /// `None` after a snapshot could not be opened. Locked while commands are applied, so that a snapshot
     /// has the position of its rows.
@@ -60,17 +62,19 @@ struct Parts {
     is_installing: watch::Sender<bool>,
 }
 
-impl Replica {
+impl PartitionCopy {
     /// Opens the copy in the directory of a member, or creates an empty one.
     pub(crate) fn open(
         dir: &Path,
         cluster: ClusterId,
+        storage: Options,
         log: Arc<RaftLog>,
     ) -> Result<Self, MemberError> {
         delete_snapshots(dir).map_err(|error| MemberError::Stopped(error.to_string()))?;
         let replica = Parts {
             dir: dir.to_owned(),
             cluster,
+            storage,
             log,
             pyramid: Mutex::default(),
             registry: watch::Sender::default(),
@@ -145,7 +149,7 @@ impl Parts {
 
     fn open_rows(&self) -> Result<Arc<Pyramid>, MemberError> {
         let rows = self.dir.join(ROWS);
-        let mut pyramid = Pyramid::open_member(&rows, self.cluster, Options::default())?;
+        let mut pyramid = Pyramid::open_member(&rows, self.cluster, self.storage)?;
         pyramid.start_purger();
         if pyramid.partition_ids().is_empty() {
             let created = pyramid.create_partition();
@@ -173,7 +177,7 @@ impl Parts {
         }
         let rows = self.dir.join(ROWS);
         renameat_with(CWD, received, CWD, &rows, RenameFlags::EXCHANGE)?;
-        File::open(&self.dir)?.sync_all()?;
+        sync_dir(&self.dir)?;
         *current = Some(self.open_rows().map_err(io::Error::other)?);
         self.installed_count.fetch_add(1, Ordering::Relaxed);
         Ok(())
@@ -199,7 +203,7 @@ fn close(mut pyramid: Arc<Pyramid>) -> io::Result<()> {
     }
 }
 
-impl StateMachine for Replica {
+impl StateMachine for PartitionCopy {
     fn applied(&self) -> io::Result<Option<Applied>> {
         Ok(read_position(&*self.pyramid()?)?.0)
     }
@@ -281,7 +285,7 @@ fn sync_dirs(dir: &Path) -> io::Result<()> {
             sync_dirs(&entry.path())?;
         }
     }
-    File::open(dir)?.sync_all()
+    sync_dir(dir)
 }
 
 /// Files of a snapshot, which are deleted in the end.
@@ -326,7 +330,7 @@ impl Drop for SentFiles {
 
 /// Files that another member sends.
 struct ReceivedFiles {
-    replica: Replica,
+    replica: PartitionCopy,
     dir: PathBuf,
     current: Option<File>,
 }

@@ -14,8 +14,7 @@ use pyralog_primitives::codec::{Bytes, List, Version};
 use pyralog_primitives::{Hash, LeafCount, TimestampMs};
 use pyralog_pyramid::{PartitionId, PartitionSnapshot, Pyramid, insert_schema};
 use pyralog_records::{Column, Schema, SchemaHash, SecretSeed, TransactionNumber, push_value};
-use pyralog_session::{ClientSession, Database, ROWS, Statement, Users};
-use pyralog_sql::catalog::Name;
+use pyralog_session::{ClientSession, Database, ROWS, Services, Statement};
 use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, Key, NewRow, ReadVersion, SessionId, Write,
 };
@@ -38,8 +37,7 @@ const INSERT_COUNT: u32 = 16;
 const CONTENT_BYTES: usize = 100;
 
 fn open(dir: &Path) -> Database {
-    let name = Name::new("bench").expect("the name is short");
-    let database = Database::open(dir, name, Users::new(), Options::default());
+    let database = Database::open(dir, Options::default(), Services::default());
     database.expect("the disk of a bench works")
 }
 
@@ -233,7 +231,7 @@ fn schema(cluster: Hash) -> Schema {
     let columns = columns.map(|(name, kind, key)| Column::new(name, kind, key));
     let columns: Result<Vec<Column>, _> = columns.into_iter().collect();
     let columns = columns.expect("short names");
-    Schema::new(cluster, "bench", ("public.rows", 2_000), 1, columns).expect("few columns")
+    Schema::new(cluster, "bench", "public.rows", 2_000, 1, columns).expect("few columns")
 }
 
 /// Returns the command that inserts a row, as a session commits it.

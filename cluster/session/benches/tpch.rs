@@ -17,8 +17,7 @@ use std::time::Instant;
 use pyralog_kv::Options;
 use pyralog_pgwire::session::{Execution, Login};
 use pyralog_pgwire::{Backend as _, Interrupt, Session as _};
-use pyralog_session::{ClientSession, Database, Statement, Users};
-use pyralog_sql::catalog::Name;
+use pyralog_session::{ClientSession, Database, Services, Statement};
 use pyralog_types::{ColumnType, Datum};
 use tpchgen::generators::{
     CustomerGenerator, LineItemGenerator, NationGenerator, OrderGenerator, PartGenerator,
@@ -132,8 +131,7 @@ async fn run(scale: f64) {
     let kept = std::env::var_os("TPCH_DIR").map(PathBuf::from);
     let is_loaded = kept.as_ref().is_some_and(|dir| dir.exists());
     let dir = kept.unwrap_or_else(|| temporary.path().to_owned());
-    let name = Name::new("bench").expect("the name is short");
-    let database = Database::open(&dir, name, Users::new(), Options::default());
+    let database = Database::open(&dir, Options::default(), Services::default());
     let database = database.expect("the disk of a bench works");
     let login = Login {
         user: "postgres".to_owned(),

@@ -41,8 +41,8 @@ impl AnchorRequests {
     pub(crate) async fn request(&self) -> Result<(), SqlError> {
         if !self.0.borrow().has_service {
             let message = "the database is not connected to a blockchain";
-            let hint = "Start \"pyralog db serve\" with --genesis, or set database.anchor_interval of the \
-                        node above 0.";
+            let hint = "Restart the node with the same --data-dir, with --genesis, and with the role network \
+                        or database.anchor_node. database.anchor_interval must be above 0.";
             return Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message).with_hint(hint));
         }
         let mut request_number = 0;

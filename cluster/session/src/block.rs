@@ -66,7 +66,7 @@ impl ClientSession {
     /// Executes a statement, and returns the first value of its first row.
     async fn run_query(&mut self, syntax: &Syntax) -> Result<Option<Datum>, SqlError> {
         let statement = self.prepare_syntax(syntax.clone(), Vec::new())?;
-        let Execution::Rows { mut cursor, .. } = self.execute_bound(&statement, Vec::new()).await?
+        let Execution::Rows { mut cursor, .. } = self.dispatch(&statement, Vec::new()).await?
         else {
             return Ok(None);
         };

@@ -19,7 +19,7 @@ use pyralog_types::storage::{History as _, RetainedVersions};
 use pyralog_types::{Array, Datum, SqlError, SqlState, Text, Timestamp, decode_cell};
 
 use crate::database::{Database, Snapshot, WeakDatabase, read_error};
-use crate::shared::{CURSOR_BITS, SharedChain, SharedRows};
+use crate::shared::{CURSOR_BITS, SharedChain};
 
 /// Name of the relation in `pg_catalog`.
 pub(crate) const NAME: &str = "pyralog_changes";
@@ -73,14 +73,17 @@ struct Change<'a> {
     signer: Option<Address>,
 }
 
-/// Rows of the relation.
-struct Page {
+/// Page of changes, with what it is read from.
+pub(crate) struct Page<'a> {
+    snapshot: &'a Snapshot,
+    tables: &'a Tables<'a>,
+    environment: &'a Environment<'a>,
     rows: Vec<Vec<Datum>>,
     bytes: usize,
     catalog_version: Datum,
 }
 
-impl Page {
+impl Page<'_> {
     fn is_full(&self) -> bool {
         self.rows.len() >= CHANGES_MAX || self.bytes >= BYTES_MAX
     }
@@ -145,29 +148,27 @@ fn read_page(
     let tables = selected_tables(&snapshot, environment)?;
     let first = first_record(&snapshot, environment)?;
     let mut page = Page {
+        snapshot: &snapshot,
+        tables: &tables,
+        environment,
         rows: Vec::new(),
         bytes: 0,
         catalog_version: Datum::Int8(snapshot.rows.catalog_version().get().cast_signed()),
     };
-    let next = match database.shared().zip(snapshot.rows.shared()) {
-        Some((shared, rows)) => {
-            read_blocks(&*shared.chain, rows, first, &tables, &mut page, environment)?
-        }
-        None => read_records(&snapshot, first, &tables, &mut page, environment)?,
-    };
+    let next = database.kind().read_changes(first, &mut page)?;
     let is_last = next == snapshot.rows.retained_versions().latest.get();
     page.push_marker(next, if is_last { "END" } else { "MORE" });
     Ok(page.rows)
 }
 
 /// Fills a page from the record log. Returns the next record.
-fn read_records(
-    snapshot: &Snapshot,
-    mut next: u64,
-    tables: &Tables<'_>,
-    page: &mut Page,
-    environment: &Environment<'_>,
-) -> Result<u64, SqlError> {
+pub(crate) fn read_records(mut next: u64, page: &mut Page<'_>) -> Result<u64, SqlError> {
+    let Page {
+        snapshot,
+        tables,
+        environment,
+        ..
+    } = *page;
     let log = &snapshot.rows;
     let end = log.version().get().min(next + RECORDS_MAX);
     while next < end && !page.is_full() {
@@ -200,14 +201,18 @@ fn read_records(
 }
 
 /// Fills a page with the net changes of blocks. Returns the next cursor.
-fn read_blocks(
+pub(crate) fn read_blocks(
     chain: &dyn SharedChain,
-    rows: &SharedRows,
     first: u64,
-    tables: &Tables<'_>,
-    page: &mut Page,
-    environment: &Environment<'_>,
+    page: &mut Page<'_>,
 ) -> Result<u64, SqlError> {
+    let Page {
+        snapshot,
+        tables,
+        environment,
+        ..
+    } = *page;
+    let rows = snapshot.rows.shared().expect("the database is shared");
     let start = (first >> CURSOR_BITS).max(1);
     let range = RowRange {
         database: rows.state.database(),

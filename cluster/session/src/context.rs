@@ -25,7 +25,7 @@ use crate::leader::{
 use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
-use crate::settings::{MODE_SETTINGS, SessionSettings, mode_setting};
+use crate::settings::{MODE_SETTINGS, RESTRICTED, SessionSettings, mode_setting};
 use crate::shared;
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
@@ -150,7 +150,9 @@ impl Context<'_> {
     fn lock_advisory(
         &self,
         arguments: &[Datum],
-        (scope, strength, wait): (LockScope, LockStrength, LockWait),
+        scope: LockScope,
+        strength: LockStrength,
+        wait: LockWait,
     ) -> Result<bool, SqlError> {
         let timeout = self.settings.borrow().current.timeout("lock_timeout");
         let lock = LockRequest {
@@ -362,6 +364,36 @@ impl pyralog_sql::Session for Context<'_> {
     }
 }
 
+/// Calls a function that only reads the catalogue. Those of the session, such as `backup`, are out of its reach.
+fn call_restricted(
+    function: &str,
+    arguments: &[Datum],
+    environment: &Environment<'_>,
+) -> Result<Datum, SqlError> {
+    let refused = || {
+        SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            format!("cannot call {function} while {RESTRICTED} is on"),
+        )
+        .with_hint("Remove the call from the constraints and defaults of the table.")
+    };
+    if matches!(
+        function,
+        "set_config" | "nextval" | "setval" | "currval" | "lastval"
+    ) {
+        return Err(refused());
+    }
+    SystemTables
+        .call(function, arguments, environment)
+        .map_err(|error| {
+            if error.state() == SqlState::FEATURE_NOT_SUPPORTED {
+                refused()
+            } else {
+                error
+            }
+        })
+}
+
 impl SystemCatalog for Context<'_> {
     fn relation(&self, schema: &str, name: &str) -> Option<SystemRelation> {
         if (schema, name) == ("pg_catalog", changes::NAME) {
@@ -379,6 +411,9 @@ impl SystemCatalog for Context<'_> {
         arguments: &[Datum],
         environment: &Environment<'_>,
     ) -> Result<Datum, SqlError> {
+        if self.settings.borrow().current.is_on(RESTRICTED) {
+            return call_restricted(function, arguments, environment);
+        }
         let (session, transaction) = (LockScope::Session, LockScope::Transaction);
         let exclusive = LockStrength::Update;
         let shared = LockStrength::Share;
@@ -453,7 +488,7 @@ impl SystemCatalog for Context<'_> {
             }
             _ => return SystemTables.call(function, arguments, environment),
         };
-        let has_lock = self.lock_advisory(arguments, (scope, strength, wait))?;
+        let has_lock = self.lock_advisory(arguments, scope, strength, wait)?;
         Ok(match wait {
             LockWait::Wait => void(),
             _ => Datum::Bool(has_lock),

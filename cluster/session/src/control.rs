@@ -181,9 +181,9 @@ impl ClientSession {
                 wait,
             } => {
                 self.check_block("LOCK TABLE")?;
-                self.run_with_locks(|session, snapshot| {
+                self.repeat_until_locked(|session, snapshot| {
                     let catalog = session.catalog(snapshot);
-                    session.run(&catalog, &snapshot.rows, |environment, writes| {
+                    session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                         let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                         lock_tables(tables, *strength, *wait, environment, writes)
                     })
@@ -247,7 +247,7 @@ impl ClientSession {
                 statement: explained,
             } => {
                 let has_engine = options.is_empty();
-                self.explain(statement, (explained, has_engine), &parameters)
+                self.explain(statement, explained, has_engine, &parameters)
             }
             _ => Err(unsupported("this command")),
         }
@@ -257,7 +257,8 @@ impl ClientSession {
     fn explain(
         &mut self,
         statement: &Statement,
-        (explained, has_engine): (&Syntax, bool),
+        explained: &Syntax,
+        has_engine: bool,
         parameters: &[Datum],
     ) -> Executed {
         let snapshot = self.begin().snapshot()?;
@@ -332,7 +333,7 @@ impl ClientSession {
             let detail = format!("Expected {expected} parameters but got {}.", values.len());
             return Err(SqlError::new("42601", message).with_detail(detail));
         }
-        self.execute_bound(&found, values).await
+        self.dispatch(&found, values).await
     }
 
     async fn discard(&mut self, target: DiscardTarget) -> Executed {
@@ -358,10 +359,10 @@ impl ClientSession {
         if !self.begin().writes.has_temporary() {
             return Ok(());
         }
-        self.run_with_locks(|session, snapshot| {
+        self.repeat_until_locked(|session, snapshot| {
             let catalog = session.catalog(snapshot);
             let limits = session.client.database.limits();
-            session.run(&catalog, &snapshot.rows, |environment, writes| {
+            session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                 let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                 discard_temporary(limits, environment, writes)
             })
@@ -429,7 +430,7 @@ impl ClientSession {
                 let snapshot = self.begin().snapshot()?;
                 let catalog = self.catalog(&snapshot);
                 let limits = self.client.database.limits();
-                self.run(&catalog, &snapshot.rows, |environment, writes| {
+                self.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                     let writes = writes.expect("the transaction has begun");
                     let writes = Arc::make_mut(writes);
                     set_constraints(names, *is_deferred, limits, environment, writes)
@@ -470,7 +471,7 @@ impl ClientSession {
                 Ok(complete("RESET"))
             }
             SessionCommand::Show(Some(name))
-                if name == COMMAND_SETTING && self.client.database.shared().is_some() =>
+                if name == COMMAND_SETTING && self.client.database.kind().as_shared().is_some() =>
             {
                 Ok(rows("SHOW", vec![vec![text(self.show_command()?)]]))
             }
@@ -549,7 +550,7 @@ impl ClientSession {
                 if column.sql_type == *wanted || value.is_null() {
                     return Ok(value);
                 }
-                self.run(&bound.catalog, &EmptyStorage, |environment, _| {
+                self.with_environment(&bound.catalog, &EmptyStorage, |environment, _| {
                     wanted.parse(&value.to_string(), environment)
                 })
             })

@@ -6,7 +6,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::executor::block_on;
 use pyralog_kv::{Options, StoreStopped};
@@ -24,9 +24,7 @@ use pyralog_pyramid::{
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::catalog::{Catalog, Name};
-use pyralog_sql::ddl::load_catalog;
 use pyralog_sql::query::{Limits, MemoryPool};
-use pyralog_sql::shared::load_shared_catalog;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
@@ -40,12 +38,13 @@ use crate::activity::Clients;
 use crate::anchoring::AnchorRequests;
 use crate::commands::{check_counts, commit_error, sort_writes};
 use crate::external::{DatabaseRows, ExternalTables};
+use crate::kind::{DatabaseKind, Local, Replicated, Topology};
 use crate::leader::{Gateway, LeaderService, PeerNotification};
 use crate::memory::{column_cache_bytes, large_read_bytes, new_pool};
-use crate::monitor::Monitor;
+use crate::monitor::{Monitor, Observer};
 use crate::notifications::Notifications;
 use crate::session::ClientSession;
-use crate::shared::{SharedChain, SharedDatabases, SharedParts, SharedRows, StateRows};
+use crate::shared::{Shared, SharedChain, SharedDatabases, SharedRows};
 
 /// Error of opening a database. The operator must act; nothing has changed.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +62,9 @@ pub enum OpenError {
     #[error(transparent)]
     Read(#[from] StorageError),
     /// The database is replicated: changes by a single machine would tear it from the others.
-    #[error("the database belongs to a cluster; start its server with `pyralog db serve`")]
+    #[error(
+        "the rows belong to a member of a cluster, whose files cluster.toml and member.key are missing; restore them, or copy the rows with `pyralog-node data backup`"
+    )]
     Replicated,
     /// The first partition cannot be created.
     #[error(transparent)]
@@ -81,31 +82,42 @@ impl OpenError {
     }
 }
 
-/// Error of [`Database::accept_clock`].
-#[derive(Debug, thiserror::Error)]
-pub enum AcceptClockError {
-    /// The IDs of the database cannot be opened.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The clock is behind the last transaction, or the disk failed.
-    #[error(transparent)]
-    Issue(#[from] IssueError),
-}
-
 /// Partition with all tables of the database.
 pub(crate) const PARTITION: PartitionId = PartitionId::new(0);
 
-/// Bits of the worker id in an id.
-const WORKER_ID_MASK: u64 = 0x3ff << 13;
+/// Name of the database that is not shared.
+pub const DATABASE_NAME: &str = "pyralog";
 /// Directory with all rows, in that of the database.
 pub const ROWS: &str = "rows";
-/// Directory of the ID service.
-const IDS: &str = "ids";
+/// Directory of its ID service.
+pub const IDS: &str = "ids";
 /// Directory of the temporary files of large reads.
 const SPILL: &str = "spill";
 
-/// Users besides the roles of the database, with their passwords. They log in as `postgres`.
-pub type Users = BTreeMap<String, ScramVerifier>;
+/// Services that a database uses, but does not own. Each is optional.
+#[derive(Clone, Default)]
+pub struct Services {
+    /// Chain whose shared databases clients can connect to.
+    pub chain: Option<Arc<dyn SharedChain>>,
+    /// Read-only tables. They are hidden if a schema of the database has the name of theirs.
+    pub external_tables: Option<Arc<dyn ExternalTables>>,
+    /// Key that signs the heads of the record log, for clients with the setting `pyralog.sign_tree_head`.
+    pub signing_key: Option<SecretKey>,
+    /// Receiver of metrics and traces.
+    pub observer: Option<Arc<dyn Observer>>,
+    /// Default of the setting `log_min_duration_statement`.
+    pub log_min_duration: Option<Duration>,
+}
+
+/// Rows of one member of a cluster, and its connection to the others.
+pub struct MemberStorage {
+    /// Rows, which Raft replicates.
+    pub pyramid: Arc<Pyramid>,
+    /// Worker id of the member.
+    pub worker: WorkerId,
+    /// Connection to the leader.
+    pub gateway: Arc<dyn Gateway>,
+}
 
 /// Database with everything that its sessions share. Clones are the same database.
 #[derive(Clone)]
@@ -130,11 +142,10 @@ struct Parts {
     origin: Origin,
     pyramid: Arc<Pyramid>,
     obelisk: Arc<Obelisk>,
-    users: Users,
     /// Catalogue of the latest version that a session has read.
     catalog: Mutex<Option<Arc<Catalog>>>,
     next_number: AtomicU64,
-    topology: Topology,
+    kind: Box<dyn DatabaseKind>,
     clients: Clients,
     monitor: Monitor,
     notifications: Notifications,
@@ -145,21 +156,10 @@ struct Parts {
     query_engine: OnceLock<Option<QueryEngine>>,
     /// Directory of its temporary files.
     spill_dir: PathBuf,
-    external: OnceLock<Arc<dyn ExternalTables>>,
-    /// Key that signs the heads of the record log.
-    signing_key: OnceLock<SecretKey>,
+    external: Option<Arc<dyn ExternalTables>>,
+    signing_key: Option<SecretKey>,
     /// Shared databases of the node, if this is its local database.
-    shared_databases: OnceLock<SharedDatabases>,
-    /// Set if this is a shared database.
-    shared: OnceLock<SharedParts>,
-}
-
-/// Location of the state that all sessions share.
-pub(crate) enum Topology {
-    /// This process has the only copy of the database.
-    Single(Box<LeaderService>),
-    /// The leader of a cluster has the state.
-    Cluster(Arc<dyn Gateway>),
+    shared_databases: Option<SharedDatabases>,
 }
 
 /// State of the database at a moment.
@@ -168,9 +168,42 @@ pub(crate) struct Snapshot {
     pub(crate) catalog: Arc<Catalog>,
 }
 
+impl Parts {
+    fn new(
+        dir: &Path,
+        pyramid: Arc<Pyramid>,
+        obelisk: Arc<Obelisk>,
+        kind: Box<dyn DatabaseKind>,
+        services: Services,
+    ) -> Self {
+        Self {
+            origin: Origin {
+                cluster: pyramid.cluster().get(),
+                database: Name::new(DATABASE_NAME).expect("the name is short"),
+            },
+            pyramid,
+            obelisk,
+            catalog: Mutex::default(),
+            next_number: AtomicU64::new(0),
+            kind,
+            clients: Clients::default(),
+            monitor: Monitor::new(services.observer, services.log_min_duration),
+            notifications: Notifications::default(),
+            anchor_requests: AnchorRequests::default(),
+            started_at: now().0,
+            memory: new_pool(),
+            query_engine: OnceLock::new(),
+            spill_dir: dir.join(SPILL),
+            external: services.external_tables,
+            signing_key: services.signing_key,
+            shared_databases: services.chain.map(SharedDatabases::new),
+        }
+    }
+}
+
 impl Database {
-    /// Opens the database in a directory, which is created if it does not exist.
-    pub fn open(dir: &Path, name: Name, users: Users, options: Options) -> Result<Self, OpenError> {
+    /// Opens the only copy of a database in a directory, which is created if it does not exist.
+    pub fn open(dir: &Path, options: Options, services: Services) -> Result<Self, OpenError> {
         let worker = WorkerId::new(0).expect("ids start at 0");
         let obelisk = Obelisk::open(&dir.join(IDS), worker, Box::new(SystemClock))?;
         let mut pyramid = Pyramid::open(&dir.join(ROWS), options)?;
@@ -181,129 +214,59 @@ impl Database {
         if !pyramid.position(PARTITION).is_empty() {
             return Err(OpenError::Replicated);
         }
-        let service = LeaderService::new(&pyramid.snapshot(PARTITION)?)?;
-        let topology = Topology::Single(Box::new(service));
-        Ok(Self::new(
-            dir,
-            name,
-            users,
-            Arc::new(pyramid),
-            Arc::new(obelisk),
-            topology,
-        ))
+        let kind = Box::new(Local(LeaderService::new(&pyramid.snapshot(PARTITION)?)?));
+        let parts = Parts::new(dir, Arc::new(pyramid), Arc::new(obelisk), kind, services);
+        Ok(Self(Arc::new(parts)))
     }
 
-    /// Opens the database with the rows of a member of a cluster. `worker` is the member's own.
+    /// Opens the copy of a database on a member of a cluster.
     pub fn open_member(
         dir: &Path,
-        name: Name,
-        pyramid: Arc<Pyramid>,
-        worker: WorkerId,
-        gateway: Arc<dyn Gateway>,
+        storage: MemberStorage,
+        services: Services,
     ) -> Result<Self, OpenError> {
-        let obelisk = Obelisk::open(&dir.join(IDS), worker, Box::new(SystemClock))?;
-        let topology = Topology::Cluster(gateway);
-        Ok(Self::new(
-            dir,
-            name,
-            Users::new(),
-            pyramid,
-            Arc::new(obelisk),
-            topology,
-        ))
+        let obelisk = Obelisk::open(&dir.join(IDS), storage.worker, Box::new(SystemClock))?;
+        let kind = Box::new(Replicated(storage.gateway));
+        let parts = Parts::new(dir, storage.pyramid, Arc::new(obelisk), kind, services);
+        Ok(Self(Arc::new(parts)))
     }
 
     /// Opens a shared database. It has its own locks, clients and notifications.
-    pub(crate) fn open_shared(shared: SharedParts) -> Result<Self, SqlError> {
-        let local = &shared.local.0;
-        let name = Name::new(shared.name.as_str()).map_err(read_error)?;
-        let service = LeaderService::new(&shared.local.partition_snapshot().map_err(read_error)?)?;
+    pub(crate) fn open_shared(shared: Shared) -> Result<Self, SqlError> {
+        let local = Arc::clone(&shared.local.0);
+        let origin = Origin {
+            cluster: shared.chain.genesis().get(),
+            database: Name::new(shared.name.as_str()).map_err(read_error)?,
+        };
+        let services = Services {
+            external_tables: local.external.clone(),
+            ..Services::default()
+        };
         let (pyramid, obelisk) = (Arc::clone(&local.pyramid), Arc::clone(&local.obelisk));
-        let topology = Topology::Single(Box::new(service));
-        let mut database = Self::new(
-            Path::new(""),
-            name,
-            Users::new(),
-            pyramid,
-            obelisk,
-            topology,
-        );
-        let parts = Arc::get_mut(&mut database.0).expect("it is new");
-        parts.origin.cluster = shared.chain.genesis().get();
-        (parts.memory, parts.started_at) = (local.memory.clone(), local.started_at);
-        parts.external = local.external.clone();
-        parts.shared = shared.into();
-        Ok(database)
+        Ok(Self(Arc::new(Parts {
+            origin,
+            memory: local.memory.clone(),
+            started_at: local.started_at,
+            ..Parts::new(Path::new(""), pyramid, obelisk, Box::new(shared), services)
+        })))
     }
 
-    /// Lets clients connect to the shared databases of a chain.
-    pub fn set_chain(&self, chain: Arc<dyn SharedChain>) {
-        let is_first = self
-            .0
-            .shared_databases
-            .set(SharedDatabases::new(chain))
-            .is_ok();
-        debug_assert!(is_first, "a node has one chain");
+    pub(crate) fn kind(&self) -> &dyn DatabaseKind {
+        &*self.0.kind
     }
 
     pub(crate) fn shared_databases(&self) -> Option<&SharedDatabases> {
-        self.0.shared_databases.get()
-    }
-
-    pub(crate) fn shared(&self) -> Option<&SharedParts> {
-        self.0.shared.get()
+        self.0.shared_databases.as_ref()
     }
 
     /// Returns the local database of the node, or this one if it is not shared.
     fn local(&self) -> &Self {
-        self.shared().map_or(self, |shared| &shared.local)
-    }
-
-    fn new(
-        dir: &Path,
-        name: Name,
-        users: Users,
-        pyramid: Arc<Pyramid>,
-        obelisk: Arc<Obelisk>,
-        topology: Topology,
-    ) -> Self {
-        let cluster = pyramid.cluster().get();
-        Self(Arc::new(Parts {
-            origin: Origin {
-                cluster,
-                database: name,
-            },
-            pyramid,
-            obelisk,
-            users,
-            catalog: Mutex::default(),
-            next_number: AtomicU64::new(0),
-            topology,
-            clients: Clients::default(),
-            monitor: Monitor::default(),
-            notifications: Notifications::default(),
-            anchor_requests: AnchorRequests::default(),
-            started_at: now().0,
-            memory: new_pool(),
-            query_engine: OnceLock::new(),
-            spill_dir: dir.join(SPILL),
-            external: OnceLock::new(),
-            signing_key: OnceLock::new(),
-            shared_databases: OnceLock::new(),
-            shared: OnceLock::new(),
-        }))
-    }
-
-    /// Sets the key that signs the heads of the record log, for clients with the setting
-    /// `pyralog.sign_tree_head`.
-    pub fn set_signing_key(&self, key: SecretKey) {
-        let is_first = self.0.signing_key.set(key).is_ok();
-        debug_assert!(is_first, "a server has one key");
+        self.kind().as_shared().map_or(self, |shared| &shared.local)
     }
 
     /// Signs the record log as it is now; `None` if the server has no key.
     pub(crate) fn sign_log(&self) -> Result<Option<SignedTreeHead>, SqlError> {
-        if self.0.signing_key.get().is_none() {
+        if self.0.signing_key.is_none() {
             return Ok(None);
         }
         self.sign(&self.partition_snapshot().map_err(read_error)?)
@@ -312,7 +275,7 @@ impl Database {
     /// Signs a state of the record log; `None` if the server has no key, or the log has no anchor yet, which
     /// says whose key it is. Before that, nobody should learn the name of the journal and open it.
     pub(crate) fn sign(&self, log: &PartitionSnapshot) -> Result<Option<SignedTreeHead>, SqlError> {
-        let Some(key) = self.0.signing_key.get() else {
+        let Some(key) = &self.0.signing_key else {
             return Ok(None);
         };
         if log.latest_anchor().map_err(read_error)?.is_none() {
@@ -328,20 +291,14 @@ impl Database {
         Ok(Some(head.sign(key)))
     }
 
+    /// Describes the failure of the disk after which commits fail, if there was one.
+    pub fn failure(&self) -> Option<String> {
+        self.0.pyramid.stopped().map(ToString::to_string)
+    }
+
     /// Returns a reference that does not keep the database open.
     pub fn downgrade(&self) -> WeakDatabase {
         WeakDatabase(Arc::downgrade(&self.0))
-    }
-
-    /// Adds external tables before the first client connects. Fails if a schema of the database has the
-    /// name of theirs.
-    pub fn set_external_tables(&self, tables: Arc<dyn ExternalTables>) -> Result<(), SqlError> {
-        let snapshot = self.snapshot()?;
-        add_external(&mut (*snapshot.catalog).clone(), &*tables)?;
-        let is_first = self.0.external.set(tables).is_ok();
-        debug_assert!(is_first, "the tables never change");
-        *self.latest_catalog() = None;
-        Ok(())
     }
 
     /// Returns the engine for large reads; `None` if it cannot be started.
@@ -402,20 +359,8 @@ impl Database {
         }
     }
 
-    /// Accepts the clock of the machine for a database in a directory that no server has open. If
-    /// the last transaction is long ago, the database writes only after this.
-    pub fn accept_clock(dir: &Path) -> Result<(), AcceptClockError> {
-        let worker = WorkerId::new(0).expect("ids start at 0");
-        let obelisk = Obelisk::open(&dir.join(IDS), worker, Box::new(SystemClock));
-        let obelisk = obelisk.map_err(OpenError::Ids)?;
-        obelisk.accept_clock();
-        // The next id makes it durable.
-        block_on(obelisk.issue_scarab_ids(BatchSize::ONE))?;
-        Ok(())
-    }
-
-    pub(crate) fn topology(&self) -> &Topology {
-        &self.0.topology
+    pub(crate) fn topology(&self) -> Topology<'_> {
+        self.kind().topology()
     }
 
     /// Returns the connection to the leader; `None` if the database is not replicated.
@@ -497,7 +442,7 @@ impl Database {
         Ok(resolved)
     }
 
-    /// Copies all rows to a new directory, like `pyralog db backup`. Returns the number of records.
+    /// Copies all rows to a new directory, like `pyralog-node data backup`. Returns the number of records.
     pub(crate) fn back_up(&self, dir: &Path) -> Result<LeafCount, SqlError> {
         let dir = &self.resolve_outside(dir)?;
         DirBuilder::new().mode(0o700).create(dir).map_err(|error| {
@@ -549,34 +494,17 @@ impl Database {
     }
 
     pub(crate) fn snapshot(&self) -> Result<Snapshot, SqlError> {
-        let rows = self.0.pyramid.snapshot(PARTITION).map_err(read_error)?;
-        let (catalog, shared) = if let Some(shared) = self.shared() {
-            let state = StateRows::new(&*shared.chain, shared.name.clone())?;
-            let metadata = state
-                .metadata()?
-                .ok_or_else(|| read_error("the database is missing"))?;
-            let catalog = self.catalog(metadata.catalog_version, || {
-                load_shared_catalog(&state, &metadata)
-            })?;
-            let secret = shared.secret.clone();
-            (
-                Arc::clone(&catalog),
-                Some(SharedRows {
-                    state,
-                    metadata,
-                    catalog,
-                    secret,
-                }),
-            )
-        } else {
-            let version = rows.catalog_version();
-            (
-                self.catalog(version, || load_catalog(&rows, version))?,
-                None,
-            )
-        };
-        let rows = DatabaseRows::new(rows, self.0.external.get(), shared);
-        Ok(Snapshot { rows, catalog })
+        self.kind().snapshot(self)
+    }
+
+    /// Returns the rows as they are now: those of a shared database, or else those of the partition.
+    pub(crate) fn rows(&self, shared: Option<SharedRows>) -> Result<DatabaseRows, SqlError> {
+        let partition = self.partition_snapshot().map_err(read_error)?;
+        Ok(DatabaseRows::new(
+            partition,
+            self.0.external.as_ref(),
+            shared,
+        ))
     }
 
     fn latest_catalog(&self) -> MutexGuard<'_, Option<Arc<Catalog>>> {
@@ -584,7 +512,8 @@ impl Database {
         catalog.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn catalog(
+    /// Returns the catalogue of a version. Calls `load` unless it is the latest known one.
+    pub(crate) fn catalog(
         &self,
         version: LeafCount,
         load: impl FnOnce() -> Result<Catalog, SqlError>,
@@ -594,12 +523,14 @@ impl Database {
             return Ok(known);
         }
         let mut loaded = block_in_place(load)?;
-        if let Some(tables) = self.0.external.get() {
-            let added = add_external(&mut loaded, &**tables);
-            // Other members may have taken the name of the schema.
-            if !loaded.is_shared {
-                added?;
-            }
+        if let Some(external) = self.0.external.as_deref().map(ExternalTables::schema)
+            && let Err(error) = loaded.put_external(external.schema.clone(), &external.tables)
+        {
+            let (error, schema) = (error.to_string(), &external.schema.name);
+            warn!(
+                error,
+                "the tables of the node are hidden: rename your schema {schema}"
+            );
         }
         let loaded = Arc::new(loaded);
         let mut latest = self.latest_catalog();
@@ -619,8 +550,8 @@ impl Database {
             let is_ahead = matches!(error, IssueError::Clock(ClockError::Ahead { .. }));
             let error = read_error(error);
             if is_ahead {
-                let hint = "If the clock is right, stop the server, run `pyralog db accept-clock \
-                    DIRECTORY`, and start it again.";
+                let hint = "If the clock is right, stop the server, run `pyralog-node data \
+                    accept-clock DIRECTORY`, and start it again.";
                 error.with_hint(hint)
             } else {
                 error
@@ -631,13 +562,7 @@ impl Database {
 
     /// Returns a number for the key of a row, for threads that may block.
     pub(crate) fn next_row_number(&self) -> Result<i64, SqlError> {
-        // The ID services of all nodes have the same worker id, so the account stands in for it.
-        let key = self.shared().and_then(|shared| shared.chain.account_key());
-        let worker = key.map_or(0, |key| {
-            let bytes = key.public_key().address().as_bytes().first_chunk().copied();
-            u64::from_le_bytes(bytes.unwrap_or_default()) & WORKER_ID_MASK
-        });
-        block_on(self.next_id()).map(|id| (id ^ worker).cast_signed())
+        block_on(self.next_id()).map(|id| self.kind().row_number(id))
     }
 
     /// Returns the command with the changes of a transaction. `catalog_version` is that of the catalogue with
@@ -646,7 +571,8 @@ impl Database {
         &self,
         source: &mut CommandIds,
         parts: CommandParts,
-        (snapshot, catalog_version): (&Snapshot, LeafCount),
+        snapshot: &Snapshot,
+        catalog_version: LeafCount,
         eraser: Option<&str>,
     ) -> Result<Command, SqlError> {
         let mut writes = parts.writes;
@@ -768,12 +694,8 @@ impl Database {
             ..CommandParts::default()
         };
         let version = snapshot.rows.catalog_version();
-        let command = block_on(self.build_command(source, parts, (snapshot, version), None))?;
+        let command = block_on(self.build_command(source, parts, snapshot, version, None))?;
         block_on(self.apply(command))
-    }
-
-    pub(crate) fn users(&self) -> &Users {
-        &self.0.users
     }
 
     pub(crate) fn cluster(&self) -> pyralog_pyramid::ClusterId {
@@ -820,33 +742,21 @@ impl Backend for Database {
     ) -> Result<ClientSession, pyralog_pgwire::SqlError> {
         self.wait_for_read().await?;
         let snapshot = self.snapshot()?;
-        let role = self.login_role(&login, &snapshot.catalog)?;
+        let role = Self::login_role(&login, &snapshot.catalog)?;
         if login.database != *self.0.origin.database {
             let shared = self
                 .shared_databases()
                 .map(|shared| shared.open(self, &login.database));
             if let Some(shared) = shared.transpose()?.flatten() {
-                return crate::shared::connect(
-                    &shared,
-                    login,
-                    (role, &snapshot.catalog),
-                    interrupt,
-                );
+                return crate::shared::connect(&shared, login, role, &snapshot.catalog, interrupt);
             }
             let message = format!("database \"{}\" does not exist", login.database);
             let hint = format!("The database is called \"{}\".", self.0.origin.database);
             return Err(pyralog_pgwire::SqlError::fatal("3D000", message).with_hint(hint));
         }
         self.check_connection(role, &snapshot.catalog)?;
-        ClientSession::new(self.clone(), &login, (role, &snapshot.catalog), interrupt)
+        ClientSession::new(self.clone(), &login, role, &snapshot.catalog, interrupt)
     }
-}
-
-/// Adds the definitions of external tables to those of a database.
-fn add_external(catalog: &mut Catalog, tables: &dyn ExternalTables) -> Result<(), SqlError> {
-    let external = tables.schema();
-    catalog.put_external(external.schema.clone(), &external.tables)?;
-    Ok(())
 }
 
 /// Returns the time of the clock.

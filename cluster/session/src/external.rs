@@ -30,8 +30,12 @@ pub trait ExternalTables: Send + Sync {
     /// Returns the definitions, which never change.
     fn schema(&self) -> &ExternalSchema;
 
-    /// Returns the rows after a block, or as they are now.
-    fn rows(&self, height: Option<u64>) -> Result<Arc<dyn ExternalRows>, StorageError>;
+    /// Returns the rows after a block, or as they are now. `log` is the record log of the reading transaction.
+    fn rows(
+        &self,
+        log: &PartitionSnapshot,
+        height: Option<u64>,
+    ) -> Result<Arc<dyn ExternalRows>, StorageError>;
 }
 
 /// Function that gets a key and the values under it, until it breaks.
@@ -169,7 +173,7 @@ impl DatabaseRows {
         }
         let mut state = external.lock();
         if state.rows.is_none() {
-            let rows = external.tables.rows(state.height)?;
+            let rows = external.tables.rows(&self.partition, state.height)?;
             state.height = Some(*rows.heights().end());
             state.rows = Some(rows);
         }

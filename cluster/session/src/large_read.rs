@@ -65,7 +65,7 @@ impl ClientSession {
         let parts = &candidate.statement.0;
         let types = parts.bound.statement.parameters();
         let rows = &query.snapshot.rows;
-        let prepared = self.run(&query.catalog, rows, |environment, _| {
+        let prepared = self.with_environment(&query.catalog, rows, |environment, _| {
             ColumnarQuery::prepare(&parts.syntax, types, &candidate.parameters, environment)
         });
         // After an error, the row engine has to find it, too.
@@ -117,7 +117,7 @@ impl ClientSession {
     ) -> Option<&'static str> {
         let is_forced = self.forced_engine()?;
         let rows = &query.snapshot.rows;
-        let prepared = self.run(&query.catalog, rows, |environment, _| {
+        let prepared = self.with_environment(&query.catalog, rows, |environment, _| {
             ColumnarQuery::prepare(explained, parameters.0, parameters.1, environment)
         });
         let prepared = prepared.ok()??;

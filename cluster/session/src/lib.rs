@@ -9,6 +9,21 @@
 //!                              └────────▶ Obelisk           ids of transactions and rows
 //! ```
 //!
+//! It gets its [`Services`] when it is opened. Local, replicated and shared databases differ only in the trait
+//! `DatabaseKind` (`kind.rs`).
+//!
+//! # Path of a statement
+//!
+//! | step | function | file |
+//! |---|---|---|
+//! | 1. parse the text | `parse` | `session.rs` |
+//! | 2. resolve names and types | `prepare_statement` | `prepare.rs` |
+//! | 3. catch up with the leader, take a snapshot, and choose by the kind of statement | `execute_statement` → `dispatch` | `execute.rs` |
+//! | 4. a query: return its rows in batches | `open`, `fetch_rows` | `execute.rs` |
+//! | or a write: collect its changes, and lock their rows | `write` → `repeat_until_locked` → `collect_changes` | `write.rs` |
+//! | or a command, such as `BEGIN` or `SET` | `execute_command` | `control.rs` |
+//! | 5. commit | `commit` → `DatabaseKind::commit` | `commit.rs`, `kind.rs` |
+//!
 //! # Transactions
 //!
 //! A transaction collects its changes in memory, and commits them as one command. Until then,
@@ -50,13 +65,16 @@ mod archive;
 mod block;
 mod changes;
 mod commands;
+mod commit;
 mod context;
 mod control;
 mod copy;
 mod cursor;
 mod database;
 mod distributed;
+mod execute;
 mod external;
+mod kind;
 mod large_read;
 mod leader;
 mod locks;
@@ -64,6 +82,7 @@ mod login;
 mod memory;
 mod monitor;
 mod notifications;
+mod prepare;
 mod proofs;
 mod sequences;
 mod session;
@@ -72,10 +91,13 @@ mod shared;
 mod statement;
 mod transaction;
 mod types;
+mod write;
 
 pub use anchoring::AnchorService;
 pub use cursor::ClientCursor;
-pub use database::{AcceptClockError, Database, OpenError, ROWS, Users, WeakDatabase};
+pub use database::{
+    DATABASE_NAME, Database, IDS, MemberStorage, OpenError, ROWS, Services, WeakDatabase,
+};
 pub use distributed::{QueryTask, TaskDispatcher};
 pub use external::{ExternalRows, ExternalSchema, ExternalTables, VisitPair};
 pub use leader::{

@@ -282,12 +282,7 @@ impl Locks {
         lock.is_some_and(|lock| lock.blockers(owner, mode, queued).next().is_some())
     }
 
-    fn grant(
-        &mut self,
-        target: &LockTarget,
-        (owner, scope): (LockOwner, LockScope),
-        mode: LockMode,
-    ) {
+    fn grant(&mut self, target: &LockTarget, owner: LockOwner, scope: LockScope, mode: LockMode) {
         if mode.purpose == LockPurpose::Await {
             return;
         }
@@ -396,7 +391,7 @@ impl Locks {
             self.waiting.remove(&owner);
             // Fails if the request was given up: then the next one may have the lock.
             if !is_blocked && waiter.granted.send(()).is_ok() {
-                self.grant(target, (owner, scope), mode);
+                self.grant(target, owner, scope, mode);
             }
         }
         let is_free = |lock: &Lock| lock.holders.0.is_empty() && lock.queue.is_empty();
@@ -422,7 +417,7 @@ impl LockTable {
         let requests = requests.take_while(|(target, mode)| {
             let is_free = !locks.is_blocked(owner, target, *mode);
             if is_free {
-                locks.grant(target, (owner, LockScope::Transaction), *mode);
+                locks.grant(target, owner, LockScope::Transaction, *mode);
             }
             is_free
         });
@@ -433,7 +428,8 @@ impl LockTable {
     /// the transaction does not get the lock, or gets it and releases it with the others.
     pub(crate) async fn lock(
         &self,
-        (owner, scope): (LockOwner, LockScope),
+        owner: LockOwner,
+        scope: LockScope,
         target: LockTarget,
         mode: impl Into<LockMode>,
         wait: LockWait,
@@ -448,7 +444,7 @@ impl LockTable {
                 return Err(LockError::TooMany);
             }
             if !is_blocked {
-                locks.grant(&target, (owner, scope), mode);
+                locks.grant(&target, owner, scope, mode);
                 return Ok(());
             }
             if wait != LockWait::Wait {

@@ -1,10 +1,9 @@
 //! Logins: the role of a client, and its password.
 
-use std::fs::OpenOptions;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 
+use pyralog_io::file::{Access, write_atomically};
 use pyralog_pgwire::session::Login;
 use pyralog_pgwire::{
     Authentication, Backend as _, Interrupt, ScramVerifier, Session as _, SqlError,
@@ -53,11 +52,7 @@ fn login_secret(path: &Path) -> io::Result<[u8; 32]> {
     }
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(io::Error::other)?;
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(path)?;
-    file.write_all(&secret)?;
-    file.sync_all()?;
+    write_atomically(path, &secret, Access::Owner)?;
     Ok(secret)
 }
 
@@ -67,17 +62,14 @@ impl Database {
     /// While the database has no roles besides `postgres`, a client without a password may have any
     /// name, and is `postgres`.
     pub(crate) fn login_role<'c>(
-        &self,
         login: &Login,
         catalog: &'c Catalog,
     ) -> Result<&'c Role, SqlError> {
         let refuse = |message| Err(SqlError::fatal("28000", message));
         let user = &login.user;
-        let is_superuser = if login.is_password_checked {
-            self.users().contains_key(user)
-        } else {
-            !catalog.has_own_roles() && catalog.find_role(user).is_none()
-        };
+        let is_superuser = !login.is_password_checked
+            && !catalog.has_own_roles()
+            && catalog.find_role(user).is_none();
         let role = if is_superuser {
             catalog.role(ObjectId::SUPERUSER)
         } else {
@@ -113,9 +105,6 @@ impl Database {
 
     /// Returns the verifier of a password that has not expired.
     pub(crate) fn find_password(&self, user: &str) -> Result<Option<ScramVerifier>, SqlError> {
-        if let Some(verifier) = self.users().get(user) {
-            return Ok(Some(verifier.clone()));
-        }
         let catalog = self.snapshot()?.catalog;
         let role = catalog.find_role(user).filter(|role| {
             let is_valid = |until: Timestamp| until > now().0;

@@ -11,7 +11,7 @@
 //! - Labels of metrics are constants, so clients cannot create time series.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use pyralog_pgwire::SqlError;
@@ -104,15 +104,25 @@ pub struct Usage {
 }
 
 /// Monitoring of a database, shared by its sessions.
-#[derive(Default)]
 pub(crate) struct Monitor {
-    observer: OnceLock<Arc<dyn Observer>>,
+    observer: Option<Arc<dyn Observer>>,
     /// Default of the setting `log_min_duration_statement`.
-    log_min_duration: OnceLock<Duration>,
+    log_min_duration: Option<Duration>,
     transaction_count: AtomicUsize,
 }
 
 impl Monitor {
+    pub(crate) fn new(
+        observer: Option<Arc<dyn Observer>>,
+        log_min_duration: Option<Duration>,
+    ) -> Self {
+        Self {
+            observer,
+            log_min_duration,
+            transaction_count: AtomicUsize::new(0),
+        }
+    }
+
     pub(crate) fn on_transaction_start(&self) {
         self.transaction_count.fetch_add(1, Ordering::Relaxed);
     }
@@ -122,13 +132,13 @@ impl Monitor {
     }
 
     pub(crate) fn on_commit(&self) {
-        if let Some(observer) = self.observer.get() {
+        if let Some(observer) = self.observer.as_ref() {
             observer.on_commit();
         }
     }
 
     pub(crate) fn on_large_read(&self) {
-        if let Some(observer) = self.observer.get() {
+        if let Some(observer) = self.observer.as_ref() {
             observer.on_large_read();
         }
     }
@@ -145,30 +155,17 @@ impl Monitor {
 
     /// Returns the default of the setting `log_min_duration_statement`.
     pub(crate) fn log_min_duration(&self) -> Option<Duration> {
-        self.log_min_duration.get().copied()
+        self.log_min_duration
     }
 
     fn report(&self, report: StatementReport) {
-        if let Some(observer) = self.observer.get() {
+        if let Some(observer) = self.observer.as_ref() {
             observer.on_statement(report);
         }
     }
 }
 
 impl Database {
-    /// Reports all statements to an observer. A database has one at most; later ones are ignored.
-    pub fn observe(&self, observer: Arc<dyn Observer>) {
-        // Fails if there is one already.
-        let _ = self.monitor().observer.set(observer);
-    }
-
-    /// Logs statements of new sessions that take at least this long. It is the default of the setting
-    /// `log_min_duration_statement`, and can be set once.
-    pub fn log_slow_statements(&self, min: Duration) {
-        // Fails if it is set already.
-        let _ = self.monitor().log_min_duration.set(min);
-    }
-
     /// Returns the current use of the database.
     pub fn usage(&self) -> Usage {
         Usage {
@@ -294,7 +291,7 @@ impl Drop for RunningStatement {
         };
         let monitor = self.database.monitor();
         monitor.report(report);
-        if let (Some(text), Some(observer)) = (&self.traced_text, monitor.observer.get()) {
+        if let (Some(text), Some(observer)) = (&self.traced_text, monitor.observer.as_ref()) {
             observer.on_statement_trace(&StatementTrace {
                 report,
                 text: shown_text(text),
@@ -323,7 +320,7 @@ impl ClientSession {
             role: settings.session_role().name(),
             text: Arc::clone(&statement.text),
         });
-        let observer = self.client.database.monitor().observer.get();
+        let observer = self.client.database.monitor().observer.as_ref();
         let is_traced = observer.is_some_and(|observer| observer.is_tracing());
         Arc::new(RunningStatement {
             traced_text: is_traced.then(|| Arc::clone(&statement.text)),

@@ -52,6 +52,8 @@ const ISOLATION_LEVELS: &[&str] = &[
 
 /// Setting with which the server signs the record log after each commit, in [`SIGNED_TREE_HEAD`].
 pub(crate) const SIGN_TREE_HEAD: &str = "pyralog.sign_tree_head";
+/// Setting that refuses functions with effects, so that a privileged session can evaluate the constraints of others.
+pub(crate) const RESTRICTED: &str = "pyralog.restricted";
 /// Setting with the time from which the log contains a statement.
 const LOG_MIN_DURATION: &str = "log_min_duration_statement";
 
@@ -125,6 +127,7 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ),
     (DISTRIBUTE, "auto", Kind::Choice(DISTRIBUTE_MODES)),
     (SETTING, "auto", Kind::Choice(ENGINES)),
+    (RESTRICTED, "off", Kind::Bool),
     (SIGN_TREE_HEAD, "off", Kind::Bool),
     (SIGNED_TREE_HEAD, "", Kind::ReadOnly),
     ("quote_all_identifiers", "off", Kind::Fixed(&["off"])),

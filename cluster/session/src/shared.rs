@@ -27,19 +27,26 @@ use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, SecretKey};
 use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
-use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role};
+use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role, load_shared_catalog};
 use pyralog_types::SqlError;
 use pyralog_types::storage::StorageError;
 
 pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
 pub(crate) use self::functions::{MEMBERS, members_relation};
 pub(crate) use self::rows::{CURSOR_BITS, SharedRows, StateRows};
-use crate::database::{Database, WeakDatabase};
+use crate::changes::{Page, read_blocks};
+use crate::commit::Committed;
+use crate::database::{Database, Snapshot, WeakDatabase, read_error};
+use crate::kind::{CommitFuture, DatabaseKind, Topology};
+use crate::leader::LeaderService;
 use crate::session::ClientSession;
 
 /// Setting with the account as which a session acts; empty if it has none. A client sets it when it connects,
 /// to sign with a key that the node does not have.
 const ACCOUNT_SETTING: &str = "pyralog.account";
+
+/// Bits of the worker id in an id.
+const WORKER_ID_MASK: u64 = 0x3ff << 13;
 
 /// Chain of a node, as shared databases use it.
 pub trait SharedChain: Send + Sync {
@@ -115,8 +122,8 @@ pub(crate) struct SharedDatabases {
     open: Mutex<BTreeMap<DatabaseName, WeakDatabase>>,
 }
 
-/// Parts of a [`Database`] that is shared.
-pub(crate) struct SharedParts {
+/// Database whose commits the chain orders.
+pub(crate) struct Shared {
     /// Local database, which has the users, the memory and the ID service.
     pub(crate) local: Database,
     pub(crate) chain: Arc<dyn SharedChain>,
@@ -124,6 +131,8 @@ pub(crate) struct SharedParts {
     pub(crate) secret: Option<Arc<ReaderSecret>>,
     /// Cache of the dry runs.
     catalogs: Mutex<CatalogCache>,
+    /// Locks of the sessions of this node.
+    locks: LeaderService,
 }
 
 impl SharedDatabases {
@@ -158,7 +167,7 @@ impl SharedDatabases {
             return Ok(None);
         }
         let key = self.chain.account_key();
-        let database = Database::open_shared(SharedParts {
+        let database = Database::open_shared(Shared {
             local: local.clone(),
             chain: Arc::clone(&self.chain),
             secret: key.map(|key| {
@@ -170,6 +179,7 @@ impl SharedDatabases {
             }),
             name: name.clone(),
             catalogs: Mutex::default(),
+            locks: LeaderService::new(&local.partition_snapshot().map_err(read_error)?)?,
         })?;
         open.retain(|_, database| database.is_open());
         open.insert(name, database.downgrade());
@@ -177,10 +187,54 @@ impl SharedDatabases {
     }
 }
 
-impl SharedParts {
+impl Shared {
     /// Returns the account of the node.
     fn account(&self) -> Option<Address> {
         node_account(&*self.chain)
+    }
+}
+
+impl DatabaseKind for Shared {
+    fn topology(&self) -> Topology<'_> {
+        Topology::Single(&self.locks)
+    }
+
+    fn snapshot(&self, database: &Database) -> Result<Snapshot, SqlError> {
+        let state = StateRows::new(&*self.chain, self.name.clone())?;
+        let metadata = state
+            .metadata()?
+            .ok_or_else(|| read_error("the database is missing"))?;
+        let catalog = database.catalog(metadata.catalog_version, || {
+            load_shared_catalog(&state, &metadata)
+        })?;
+        let rows = database.rows(Some(SharedRows {
+            state,
+            metadata,
+            catalog: Arc::clone(&catalog),
+            secret: self.secret.clone(),
+        }))?;
+        Ok(Snapshot { rows, catalog })
+    }
+
+    fn commit<'a>(&self, session: &'a mut ClientSession) -> CommitFuture<'a> {
+        Box::pin(async { session.commit_shared().await.map(|()| Committed::default()) })
+    }
+
+    fn read_changes(&self, first: u64, page: &mut Page<'_>) -> Result<u64, SqlError> {
+        read_blocks(&*self.chain, first, page)
+    }
+
+    fn row_number(&self, id: u64) -> i64 {
+        // The ID services of all nodes have the same worker ids, so the account tells them apart.
+        let worker = self.account().map_or(0, |account| {
+            let bytes = account.as_bytes().first_chunk().copied();
+            u64::from_le_bytes(bytes.unwrap_or_default()) & WORKER_ID_MASK
+        });
+        (id ^ worker).cast_signed()
+    }
+
+    fn as_shared(&self) -> Option<&Self> {
+        Some(self)
     }
 }
 
@@ -192,11 +246,13 @@ fn node_account(chain: &dyn SharedChain) -> Option<Address> {
 pub(crate) fn connect(
     database: &Database,
     mut login: Login,
-    (local_role, local_catalog): (&Role, &Catalog),
+    local_role: &Role,
+    local_catalog: &Catalog,
     interrupt: Interrupt,
 ) -> Result<ClientSession, pyralog_pgwire::SqlError> {
     let shared = database
-        .shared()
+        .kind()
+        .as_shared()
         .expect("the caller has opened a shared database");
     let name = shared.name.as_str();
     // The session signs with the key of the node, and reads its private columns.
@@ -238,7 +294,7 @@ pub(crate) fn connect(
     let found = catalog
         .role(id)
         .expect("the role is predefined, or was just found");
-    let mut session = ClientSession::new(database.clone(), &login, (found, &catalog), interrupt)?;
+    let mut session = ClientSession::new(database.clone(), &login, found, &catalog, interrupt)?;
     session.client.account = account;
     if let Err(error) = role {
         let message = format!("the session is read-only: {}", error.message());

@@ -3,6 +3,7 @@
 //! The attributes of an event are canonical encodings, and the name of an attribute determines its
 //! type. The specification of execution has the table.
 
+use pyralog_io::text::is_hidden;
 use std::fmt;
 
 use borsh::BorshDeserialize;
@@ -74,16 +75,4 @@ pub fn key_text(key: &[u8]) -> String {
         }
         _ => format!("{HEX_PREFIX}{}", encode_hex(key)),
     }
-}
-
-/// Reports whether a character moves the cursor, is invisible, or changes the direction
-/// of the surrounding text.
-pub fn is_hidden(c: char) -> bool {
-    c.is_control()
-        || matches!(
-            c,
-            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
-                | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}'
-                | '\u{e0000}'..='\u{e007f}'
-        )
 }

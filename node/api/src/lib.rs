@@ -34,7 +34,7 @@ mod state_views;
 mod subject;
 mod transaction_views;
 
-pub use attributes::{HEX_PREFIX, attribute_text, attributes_json, is_hidden, key_text};
+pub use attributes::{HEX_PREFIX, attribute_text, attributes_json, key_text};
 pub use cursor::{Cursor, CursorError};
 pub use error::{RpcError, RpcErrorKind};
 pub use events::{BlockItem, EventFilter, EventItem, EventRecord};

@@ -44,6 +44,7 @@ pub use loaded::{Entry, LoadedConfig, PORTS_PER_INSTANCE};
 pub use origin::Origin;
 pub use settings::{
     ConsensusSettings, ConsoleSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings,
-    LogFormat, LogSettings, LogThreshold, MempoolSettings, MetricsSettings, P2pSettings, PeerNames,
+    LogFormat, LogSettings, LogThreshold, MemberSettings, MempoolSettings, MetricsSettings,
+    MirrorSettings, MultisiteSettings, Names, NodeSettings, ObeliskSettings, P2pSettings, Roles,
     RpcSettings, Settings, StoreSettings, TracesSettings,
 };

@@ -64,6 +64,28 @@ impl LoadedConfig {
         find_setting(key).map(|setting| self.entry_of(setting))
     }
 
+    /// Makes the paths from the configuration file relative to its directory. Other paths stay relative to the
+    /// working directory.
+    pub fn resolve_paths(&mut self, dir: &std::path::Path) {
+        let Settings {
+            database,
+            mirror,
+            multisite,
+            ..
+        } = &mut self.settings;
+        for (key, path) in [
+            ("database.password_file", &mut database.password_file),
+            ("database.tls_cert", &mut database.tls_cert),
+            ("database.tls_key", &mut database.tls_key),
+            ("mirror.password_file", &mut mirror.password_file),
+            ("multisite.password_file", &mut multisite.password_file),
+        ] {
+            if let (Some(Origin::File { .. }), Some(path)) = (self.origins.get(key), &mut path.0) {
+                *path = dir.join(&*path);
+            }
+        }
+    }
+
     /// Offsets all ports that are not set explicitly, so that several nodes run on one
     /// machine. Instance 0 keeps the defaults. Call it once.
     pub fn offset_ports(&mut self, instance: u16) -> Result<(), ConfigErrors> {

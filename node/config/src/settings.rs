@@ -75,15 +75,32 @@ impl DatabaseAuth {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FilePath(pub Option<PathBuf>);
 
-/// Peer keys and addresses as strings; the network code parses them.
+/// List of names, keys or addresses. Its user parses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PeerNames(pub Vec<String>);
+pub struct Names(pub Vec<String>);
 
 /// Minimum duration of events that are logged; `None` if none are.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogThreshold(pub Option<DurationMs>);
 
+/// Parts that a node runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Roles {
+    /// Takes part in a network: chain, peers and RPC.
+    pub network: bool,
+    /// Serves the SQL database.
+    pub pyramid: bool,
+    /// Issues unique ids to applications.
+    pub obelisk: bool,
+}
+
 settings! {
+    /// Parts of the node.
+    node: NodeSettings {
+        /// Roles: `network` for the chain, peers and RPC; `pyramid` for the SQL
+        /// database; `obelisk` for the ID service of a cluster. `--role` sets them too.
+        roles: Roles = "network", ANY;
+    }
     /// JSON-RPC server, over HTTP and WebSocket.
     rpc: RpcSettings {
         /// Listen address. To accept connections from other machines, use a network
@@ -154,17 +171,17 @@ settings! {
         listen: SocketAddr = "0.0.0.0:26656", ANY;
         /// External address to advertise to peers if it differs from the listen address,
         /// for example behind a NAT router: IP:PORT.
-        external_address: PeerNames = "", ANY;
+        external_address: Names = "", ANY;
         /// Bootstrap peers, in addition to those of the genesis document: KEY@IP:PORT, as
         /// printed in the startup banner of a node.
-        bootstrap_peers: PeerNames = "", ANY;
+        bootstrap_peers: Names = "", ANY;
         /// Peers to stay connected to: KEY@IP:PORT. For a validator, all others.
-        persistent_peers: PeerNames = "", ANY;
+        persistent_peers: Names = "", ANY;
         /// Public keys of peers whose addresses are not shared with other peers.
-        private_peer_ids: PeerNames = "", ANY;
+        private_peer_ids: Names = "", ANY;
         /// Public keys of peers that do not count towards the connection limits.
         /// `connections_per_address_max` still applies to them.
-        unconditional_peer_ids: PeerNames = "", ANY;
+        unconditional_peer_ids: Names = "", ANY;
         /// Peer discovery: request the addresses of more peers from connected peers. If
         /// false, the node knows only the configured peers and those that connect to it.
         discovery: bool = "true", ANY;
@@ -223,23 +240,24 @@ settings! {
         /// `info,pyralog_core=debug`.
         filter: String = "info", ANY;
     }
-    /// SQL database, for `psql` and other clients.
+    /// SQL database of the role `pyramid`, for `psql` and other clients.
     database: DatabaseSettings {
-        /// Serve the database.
-        enabled: bool = "false", ANY;
-        /// Listen address. To accept connections from other machines, set one such as
-        /// 0.0.0.0:25432, and also `auth`, `tls_cert` and `tls_key`.
+        /// Listen address; for a member of a cluster, its own by default. To accept
+        /// connections from other machines, set one such as 0.0.0.0:25432, and also
+        /// `auth`, `tls_cert` and `tls_key`.
         listen: SocketAddr = "127.0.0.1:25432", ANY;
         /// Authentication of clients: `trust` for none, or `scram-sha-256` for the
         /// password of their role.
         auth: DatabaseAuth = "trust", ANY;
         /// File whose first line becomes the password of the user `postgres` at each
-        /// start. This and the next two paths are relative to the directory of this file.
+        /// start. Paths in this file are relative to its directory.
         password_file: FilePath = "", ANY;
         /// Certificate chain for TLS, as a PEM file.
         tls_cert: FilePath = "", ANY;
         /// Key of the certificate, as a PEM file.
         tls_key: FilePath = "", ANY;
+        /// Accept other machines without TLS, in a private network.
+        allow_plaintext: bool = "false", ANY;
         /// Log statements that take at least this long, such as `500ms`. `0` logs all,
         /// `-1` none. Superusers can change it for a session or a role.
         log_min_duration_statement: LogThreshold = "-1", ANY;
@@ -249,6 +267,9 @@ settings! {
             at_least(1_000, "each block has a transaction for it")
                 .at_most(86_400_000, "rows cannot be proved for more than a day")
                 .or_zero();
+        /// Without the role `network`: RPC URL of a node through which the database is
+        /// anchored, on the network that `--genesis` or `--dev` selects.
+        anchor_node: Option<String> = "", ANY;
         /// Owner of the journal with these anchors: `keeper` for the key `keeper.key`,
         /// or the address of another account, which can replace that key.
         journal_owner: String = "keeper", ANY;
@@ -256,6 +277,54 @@ settings! {
         cache: ByteCount = "256MiB",
             at_least(8 * MIB, "each query reads from disk")
                 .at_most(TIB, "no machine has the memory");
+    }
+    /// Member of a cluster of databases.
+    cluster: MemberSettings {
+        /// Listen address for other members, if they connect to another one, as in a
+        /// container: IP:PORT.
+        listen: Option<SocketAddr> = "", ANY;
+    }
+    /// ID service of the role `obelisk`. Its clients are not authenticated.
+    obelisk: ObeliskSettings {
+        /// Listen address.
+        listen: SocketAddr = "127.0.0.1:7070", ANY;
+        /// Address to register when joining, if it is not the listen address: HOST:PORT.
+        external_address: Option<String> = "", ANY;
+    }
+    /// Copies of the tables of another database, which follow their source.
+    mirror: MirrorSettings {
+        /// URL of the source, such as `postgresql://USER@HOST/DATABASE`.
+        source: Option<String> = "", ANY;
+        /// Tables to copy, such as `orders` or `sales.orders`.
+        tables: Names = "", ANY;
+        /// File with the password for the source in its first line.
+        password_file: FilePath = "", ANY;
+        /// Name of the mirror. Each mirror of a source needs its own.
+        name: String = "mirror", ANY;
+        /// Role of this database that writes the copies.
+        role: String = "postgres", ANY;
+        /// Accept tables without a primary key, in which the source then allows only
+        /// `INSERT`.
+        allow_tables_without_key: bool = "false", ANY;
+    }
+    /// Replication between independent databases that all accept writes.
+    multisite: MultisiteSettings {
+        /// Replicate the tables that `pyralog db multisite init` has chosen.
+        enabled: bool = "false", ANY;
+        /// URLs of the databases of other sites, from which this one merges changes.
+        peers: Names = "", ANY;
+        /// File with the password for the peers in its first line.
+        password_file: FilePath = "", ANY;
+        /// Role of this database that captures and merges the changes.
+        role: String = "postgres", ANY;
+        /// Time between two requests for changes.
+        interval: DurationMs = "500ms",
+            at_least(10, "the requests keep the databases busy")
+                .at_most(3_600_000, "sites differ for more than an hour");
+        /// Time between two comparisons of all rows with a peer.
+        repair_interval: DurationMs = "600s",
+            at_least(100, "the comparisons keep the databases busy")
+                .at_most(604_800_000, "a restored site lacks changes for more than a week");
     }
     /// Application that consensus drives, and checks before a validator signs.
     consensus: ConsensusSettings {
@@ -294,7 +363,7 @@ settings! {
                 .at_most(1_000_000_000, "the node never prunes; use 0 to retain all blocks")
                 .or_zero();
         /// Number of blocks between snapshots, from which other nodes can start with
-        /// `pyralog snapshot restore`. Two are retained, each as large as the state.
+        /// `pyralog-node data state-sync`. Two are retained, each as large as the state.
         /// 0 disables snapshots. `pyralog-node abci` has a flag instead.
         snapshot_interval: BlockCount = "0",
             at_least(4, "a snapshot is deleted before a node has downloaded it")

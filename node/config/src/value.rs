@@ -6,7 +6,7 @@ use pyralog_primitives::{BlockCount, ByteCount, DurationMs};
 
 use crate::bounds::{ANY, Bounds};
 use crate::error_kind::ConfigErrorKind;
-use crate::settings::{DatabaseAuth, FilePath, LogFormat, LogThreshold, PeerNames};
+use crate::settings::{DatabaseAuth, FilePath, LogFormat, LogThreshold, Names, Roles};
 
 /// Maximum length of a string. Strings are filters or names; a longer one is probably the
 /// content of a file.
@@ -25,6 +25,8 @@ const SIZE_UNITS: [(&str, u64); 5] = [
 ];
 /// Threshold above all durations.
 const LOG_NOTHING: &str = "-1";
+
+const ROLE_NAMES: [&str; 3] = ["network", "pyramid", "obelisk"];
 
 const DURATION_UNITS: [(&str, u64); 2] = [("ms", 1), ("s", 1_000)];
 
@@ -250,6 +252,54 @@ impl Value for String {
     }
 }
 
+/// An empty string is no value.
+impl<T: Value> Value for Option<T> {
+    const FORM: ValueKind = ValueKind::Text;
+
+    fn read(text: &str, bounds: &Bounds) -> Result<Self, ConfigErrorKind> {
+        (!text.is_empty())
+            .then(|| T::read(text, bounds))
+            .transpose()
+    }
+
+    fn show(&self) -> String {
+        self.as_ref().map_or_else(String::new, T::show)
+    }
+
+    fn as_listener(&mut self) -> Option<&mut SocketAddr> {
+        self.as_mut()?.as_listener()
+    }
+}
+
+impl Value for Roles {
+    const FORM: ValueKind = ValueKind::List;
+
+    fn read(text: &str, _: &Bounds) -> Result<Self, ConfigErrorKind> {
+        let names = read_list(text)?;
+        let has = ROLE_NAMES.map(|role| names.iter().any(|name| name == role));
+        if names.is_empty() || names.len() != has.iter().filter(|has| **has).count() {
+            let choices = "one or more of network, pyramid and obelisk".to_owned();
+            return Err(ConfigErrorKind::UnknownChoice { choices });
+        }
+        let [network, pyramid, obelisk] = has;
+        Ok(Self {
+            network,
+            pyramid,
+            obelisk,
+        })
+    }
+
+    fn show(&self) -> String {
+        let roles = ROLE_NAMES
+            .into_iter()
+            .zip([self.network, self.pyramid, self.obelisk]);
+        roles
+            .filter_map(|(name, has)| has.then_some(name))
+            .collect::<Vec<_>>()
+            .join(",")
+    }
+}
+
 /// Web origins.
 impl Value for Vec<String> {
     const FORM: ValueKind = ValueKind::List;
@@ -267,7 +317,7 @@ impl Value for Vec<String> {
     }
 }
 
-impl Value for PeerNames {
+impl Value for Names {
     const FORM: ValueKind = ValueKind::List;
 
     fn read(text: &str, _: &Bounds) -> Result<Self, ConfigErrorKind> {

@@ -13,7 +13,6 @@
 
 pub mod chain;
 pub mod development;
-pub mod exit;
 pub mod pool;
 pub mod sync_status;
 pub mod threads;

@@ -16,7 +16,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use pyralog_config::TracesSettings;
-use pyralog_genesis::Genesis;
 use pyralog_primitives::TransactionId;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::transaction::Transaction;
@@ -34,13 +33,13 @@ const BLOCK_AGE_MAX: Duration = Duration::from_hours(1);
 /// Creates the tracer and its exporter; `None` if traces are disabled.
 pub fn start(
     settings: &TracesSettings,
-    genesis: &Genesis,
+    namespace: &str,
 ) -> Result<Option<(Tracer, Exporter)>, InvalidEndpoint> {
     let text = |text: &str| AttributeValue::String(text.to_owned());
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let resource = [
         ("service.name", text("pyralog-node")),
-        ("service.namespace", text(genesis.chain_id().as_str())),
+        ("service.namespace", text(namespace)),
         ("service.version", text(env!("CARGO_PKG_VERSION"))),
         ("host.name", text(host.trim())),
         (

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_members::{MemberDir, MemberDirError};
 use pyralog_raft::{Group, Role};
-use pyralog_server::{MemberDir, MemberDirError, MemberError, RaftMember};
+use pyralog_server::{MemberError, RaftMember};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -65,7 +66,7 @@ impl ValidatorMember {
     pub async fn start(path: &Path) -> Result<Self, FailoverError> {
         let dir = MemberDir::find(path)?;
         let dir = dir.ok_or_else(|| FailoverError::NoMember(path.to_owned()))?;
-        dir.use_for_validator()?;
+        RaftMember::use_for_validator(&dir)?;
         // Without it, the member could forget what the validator has signed.
         RaftMember::check_data(&dir, &[FILES])?;
         let files = ReplicatedFiles::open(&path.join(FILES)).map_err(FailoverError::Files)?;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pyralog_failover::ValidatorMember;
+use pyralog_members::{MemberAddresses, MemberDir};
 use pyralog_primitives::ByteCount;
 use pyralog_safety::disk::{Disk, DiskError};
-use pyralog_server::MemberDir;
 use tokio::task::coop::{consume_budget, has_budget_remaining};
 
 const MAX: ByteCount = ByteCount::new(1_000);
@@ -16,7 +16,12 @@ const MAX: ByteCount = ByteCount::new(1_000);
 /// Returns the directories of new members.
 fn create(root: &tempfile::TempDir, count: usize) -> Vec<PathBuf> {
     let address = || format!("127.0.0.1:{}", pyralog_kit::reserve_port());
-    let pairs: Vec<_> = (0..count).map(|_| (address(), address())).collect();
+    let pairs: Vec<_> = (0..count)
+        .map(|_| MemberAddresses {
+            client: address(),
+            peer: address(),
+        })
+        .collect();
     MemberDir::create_all(&root.path().join("all"), &pairs).unwrap()
 }
 

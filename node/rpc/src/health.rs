@@ -9,14 +9,11 @@ use pyralog_core::chain::{Clock, Feed};
 use pyralog_core::sync_status::SyncStatus;
 use pyralog_kv::DiskSpace;
 use pyralog_primitives::{DurationMs, TimestampMs};
-use pyralog_session::Database;
 use pyralog_store::Store;
 use pyralog_swarm::SwarmHandle;
 use pyralog_telemetry::health::{Check, CheckState, HealthReport};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
-
-use crate::sql_metrics::update_usage;
 
 /// Interval at which the node checks free disk space and peers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,23 +41,17 @@ pub struct Health {
     pub is_disk_low: Arc<AtomicBool>,
     /// Set if a remote signer has the validator key.
     pub has_remote_signer: bool,
+    /// Runs the checks of the other roles of the node.
+    pub other_checks: Arc<dyn Fn() -> Vec<Check> + Send + Sync>,
 }
 
 impl Health {
-    /// Checks disk space, peers and the SQL database every second until the node stops.
-    pub async fn run(
-        self: Arc<Self>,
-        peers: Option<SwarmHandle>,
-        database: Option<Database>,
-        mut stop: watch::Receiver<bool>,
-    ) {
+    /// Checks disk space and peers every second until the node stops.
+    pub async fn run(self: Arc<Self>, peers: Option<SwarmHandle>, mut stop: watch::Receiver<bool>) {
         loop {
             self.check_disk_space();
             if let Some(peers) = &peers {
                 self.update_peer_metrics(peers);
-            }
-            if let Some(database) = &database {
-                update_usage(&self.metrics, database);
             }
             tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => return,
@@ -117,6 +108,7 @@ impl Health {
             self.has_remote_signer
                 .then(|| check("signer", self.signer_state())),
         );
+        checks.extend((self.other_checks)());
         HealthReport { checks }
     }
 

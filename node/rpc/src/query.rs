@@ -22,6 +22,7 @@ use pyralog_pgwire::{
 };
 use pyralog_primitives::DurationMs;
 use pyralog_query::ArrowRows;
+use pyralog_server::ServerHandle;
 use pyralog_session::Database;
 use pyralog_types::{Datum, TimeZone};
 use serde_json::value::RawValue;
@@ -49,7 +50,7 @@ const APPLICATION: &str = "pyralog_executeSql";
 
 /// Database for requests.
 pub struct QueryService {
-    database: Database,
+    server: ServerHandle,
     /// Threads of the database.
     runtime: Handle,
     permits: Arc<Semaphore>,
@@ -57,9 +58,9 @@ pub struct QueryService {
 
 impl QueryService {
     /// Creates a service whose sessions run on a runtime.
-    pub fn new(database: Database, runtime: Handle) -> Self {
+    pub fn new(server: ServerHandle, runtime: Handle) -> Self {
         Self {
-            database,
+            server,
             runtime,
             permits: Arc::new(Semaphore::new(QUERY_COUNT_MAX)),
         }
@@ -93,7 +94,7 @@ pub(crate) async fn run(
 ) -> Result<QueryResult, RpcError> {
     require_admin(caller)?;
     let service = context.queries.as_ref().ok_or_else(|| {
-        let message = "this node has no SQL database: database.enabled is false";
+        let message = "this node has no SQL database: it lacks the role pyramid";
         RpcError::new(RpcErrorKind::NotFound, "no_database", message)
     })?;
     let permit = Arc::clone(&service.permits).try_acquire_owned();
@@ -106,7 +107,11 @@ pub(crate) async fn run(
     let bytes_max = bytes_max.unwrap_or(usize::MAX) - ENVELOPE_BYTES;
     let interrupt = Interrupt::default();
     let _canceled = CancelOnDrop(interrupt.clone());
-    let (database, canceled) = (service.database.clone(), interrupt.clone());
+    let database = service.server.database().ok_or_else(|| {
+        let message = "the database is starting or stopping; try again in a moment";
+        RpcError::transient(RpcErrorKind::Busy, "database_unavailable", message)
+    })?;
+    let canceled = interrupt.clone();
     // The session must see the interrupt and end by itself, so its task outlives the request.
     let mut statement = service.runtime.spawn(async move {
         let _permit = permit;

@@ -1,10 +1,12 @@
-//! Metrics and traces of the SQL database.
+//! Metrics, traces and health of the SQL database.
 
 use std::sync::Arc;
 
 use pyralog_core::traces::trace_statement;
 use pyralog_primitives::ByteCount;
+use pyralog_server::ServerHandle;
 use pyralog_session::{Database, Observer, StatementReport, StatementTrace};
+use pyralog_telemetry::health::{Check, CheckState};
 use pyralog_telemetry::metrics::Metrics;
 use pyralog_telemetry::traces::Tracer;
 
@@ -44,8 +46,16 @@ impl Observer for DatabaseObserver {
     }
 }
 
+/// Returns the health check of a database.
+pub fn database_check(server: &ServerHandle) -> Check {
+    Check {
+        name: "database",
+        state: server.problem().map_or(CheckState::Ok, CheckState::Failed),
+    }
+}
+
 /// Updates the metrics of the current use.
-pub(crate) fn update_usage(metrics: &Metrics, database: &Database) {
+pub fn update_usage(metrics: &Metrics, database: &Database) {
     let usage = database.usage();
     let metrics = &metrics.database;
     metrics.set_connections(usage.session_count);

@@ -74,6 +74,7 @@ fn test_context() -> TestContext {
         started: genesis.time(),
         is_disk_low: Arc::default(),
         has_remote_signer: false,
+        other_checks: Arc::new(Vec::new),
     };
     let context = RpcContext {
         health: Arc::new(health),

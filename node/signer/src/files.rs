@@ -95,7 +95,8 @@ pub fn read_token(path: &Path) -> Result<Token, FileError> {
     Token::new(read_first_line(path)?.trim()).ok_or_else(|| FileError::ShortToken(path.to_owned()))
 }
 
-fn read_first_line(path: &Path) -> Result<Zeroizing<String>, FileError> {
+/// Reads the first line of a file with a secret.
+pub fn read_first_line(path: &Path) -> Result<Zeroizing<String>, FileError> {
     let text = Zeroizing::new(read_text(path, SECRET_BYTES_MAX)?);
     Ok(Zeroizing::new(
         text.lines().next().unwrap_or_default().to_owned(),

@@ -26,5 +26,5 @@ mod server;
 
 pub use channel::{ChannelError, Token};
 pub use client::{Client, ClientError, Endpoint};
-pub use files::{FileError, read_text, read_token, unlock_key};
+pub use files::{FileError, read_first_line, read_text, read_token, unlock_key};
 pub use server::{OpenError, Server};

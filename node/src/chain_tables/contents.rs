@@ -13,6 +13,7 @@ use pyralog_primitives::state::{AccountState, MissedBlocksState, NotarizationSta
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
+use pyralog_pyramid::PartitionSnapshot;
 use pyralog_records::Anchor;
 use pyralog_rpc::validator_views;
 use pyralog_store::{StateKind, View};
@@ -185,7 +186,10 @@ fn transaction_row(block: &Block, position: usize, receipt: &Receipt) -> Result<
 /// Passes all rows of a table without heights to `visit`, in any order. They are those after a block.
 pub(super) fn all_rows(
     table: ChainTable,
-    (sources, view, height): (&Sources, &View, Height),
+    sources: &Sources,
+    view: &View,
+    log: &PartitionSnapshot,
+    height: Height,
     visit: VisitRow<'_>,
 ) -> Result<(), StorageError> {
     let kind = match table {
@@ -219,7 +223,7 @@ pub(super) fn all_rows(
             }
             return Ok(());
         }
-        ChainTable::Anchors => return anchor_rows(sources, height, visit),
+        ChainTable::Anchors => return anchor_rows(log, height, visit),
         ChainTable::Registrations
         | ChainTable::Delegations
         | ChainTable::Unbondings
@@ -352,11 +356,11 @@ fn missed_blocks_row(validator: Address, view: &View, height: Height) -> Result<
 }
 
 /// Passes the anchors of the database up to a height to `visit`.
-fn anchor_rows(sources: &Sources, last: Height, visit: VisitRow<'_>) -> Result<(), StorageError> {
-    let Some(database) = sources.database.upgrade() else {
-        return Ok(());
-    };
-    let log = database.record_log().map_err(StorageError::new)?;
+fn anchor_rows(
+    log: &PartitionSnapshot,
+    last: Height,
+    visit: VisitRow<'_>,
+) -> Result<(), StorageError> {
     let mut next = LeafCount::new(0);
     loop {
         let anchors = log.scan_anchors(next, ANCHORS_PER_READ);

@@ -8,6 +8,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use pyralog_primitives::{Hash, Height, TransactionId};
+use pyralog_pyramid::PartitionSnapshot;
 use pyralog_records::push_value;
 use pyralog_session::{ExternalRows, ExternalSchema, VisitPair};
 use pyralog_sql::catalog::{Table, index_entry_key, row_key, row_prefix};
@@ -30,6 +31,8 @@ const VALUE: u8 = 1;
 /// Rows of the tables after a block.
 pub(super) struct ChainRows {
     sources: Arc<Sources>,
+    /// Record log of the database, with its anchors.
+    log: PartitionSnapshot,
     schema: Arc<ExternalSchema>,
     view: View,
     /// Height of the rows, unless a statement asks for an earlier one.
@@ -131,10 +134,12 @@ impl ChainRows {
         sources: Arc<Sources>,
         schema: Arc<ExternalSchema>,
         view: View,
+        log: PartitionSnapshot,
         latest: Height,
     ) -> Self {
         Self {
             sources,
+            log,
             schema,
             view,
             latest,
@@ -272,14 +277,21 @@ impl ChainRows {
         let definition = self.definition(table);
         let mut rows = BTreeMap::new();
         let mut is_part = false;
-        all_rows(table, (&self.sources, &self.view, height), &mut |row| {
-            let (key, columns) = encode(definition, &row);
-            if range.start <= key && key < range.end {
-                rows.insert(key, columns);
-                is_part |= limit(&mut rows, range.direction);
-            }
-            ControlFlow::Continue(())
-        })?;
+        all_rows(
+            table,
+            &self.sources,
+            &self.view,
+            &self.log,
+            height,
+            &mut |row| {
+                let (key, columns) = encode(definition, &row);
+                if range.start <= key && key < range.end {
+                    rows.insert(key, columns);
+                    is_part |= limit(&mut rows, range.direction);
+                }
+                ControlFlow::Continue(())
+            },
+        )?;
         let (mut start, mut end) = (range.start.clone(), range.end.clone());
         if is_part {
             match range.direction {

@@ -6,8 +6,8 @@ use pyralog_core::development;
 use pyralog_genesis::Genesis;
 use pyralog_kv::Options;
 use pyralog_primitives::{ByteCount, Hash};
-use pyralog_session::{Database, ExternalTables as _, Users};
-use pyralog_sql::catalog::{Name, ObjectId, Table, row_prefix};
+use pyralog_session::{Database, ExternalTables as _, Services};
+use pyralog_sql::catalog::{ObjectId, Table, row_prefix};
 use pyralog_store::replica::ChainReplica;
 use pyralog_types::storage::{Direction, KeyRange};
 use pyralog_types::{ColumnOrder, Datum, KeyBuilder, Text, prefix_end};
@@ -16,10 +16,13 @@ use tempfile::TempDir;
 use super::definitions::ChainTable;
 use super::{ChainTables, Sources};
 
-fn open_database(directory: &Path) -> Database {
-    let name = Name::new("test").unwrap();
-    let dir = directory.join("database");
-    Database::open(&dir, name, Users::new(), Options::default()).unwrap()
+fn empty_log(directory: &Path) -> pyralog_pyramid::PartitionSnapshot {
+    let database = Database::open(
+        &directory.join("database"),
+        Options::default(),
+        Services::default(),
+    );
+    database.unwrap().record_log().unwrap()
 }
 
 /// Returns the tables of a development chain without blocks.
@@ -34,7 +37,6 @@ fn chain_tables() -> (ChainTables, TempDir) {
         genesis,
         branch: Box::new(Vec::new),
         peers: Box::new(Vec::new),
-        database: open_database(directory.path()).downgrade(),
     });
     (tables, directory)
 }
@@ -65,9 +67,9 @@ fn objects_have_ids_of_their_own() {
 
 #[test]
 fn accounts_are_sorted_by_address_in_pages() {
-    let (tables, _directory) = chain_tables();
+    let (tables, directory) = chain_tables();
     let table = &tables.schema().tables[ChainTable::Accounts as usize];
-    let rows = tables.rows(None).unwrap();
+    let rows = tables.rows(&empty_log(directory.path()), None).unwrap();
     let start = row_prefix(table).into_bytes();
     let end = prefix_end(&start).unwrap();
     let scan = |start: &[u8], end: &[u8], direction, count: usize| {

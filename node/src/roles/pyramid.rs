@@ -1,174 +1,244 @@
-//! `pyralog-node pyramid`: replica of the database of a cluster.
+//! Role `pyramid`: the SQL database, alone or as a member of a cluster.
+//!
+//! It has its own memory and threads, so that queries do not delay the chain. With the role `network`, the data of
+//! the chain are [tables](crate::chain_tables) in it, and clients can connect to shared databases.
 
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt as _;
-use pyralog_anchor::AnchorSettings;
-use pyralog_genesis::Genesis;
-use pyralog_obelisk::Obelisk;
+use pyralog_config::DatabaseAuth;
+use pyralog_kv::Options;
+use pyralog_members::{JoinRole, MemberDir};
+use pyralog_pgwire::Limits;
+use pyralog_rpc::sql_metrics::{DatabaseObserver, update_usage};
 use pyralog_server::{
-    Access, AccessError, AccessOptions, ClusterMember, JoinRole, LeaderTask, Member, MemberDir,
-    load_keeper_key, parse_member_addresses,
+    Access, AccessOptions, Server, ServerError, ServerHandle, ServerServices, ServerSettings,
 };
-use pyralog_session::Database;
-use tracing::info;
-use zeroize::Zeroizing;
+use pyralog_session::{DATABASE_NAME, ROWS};
+use pyralog_signer::read_first_line;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tracing::{info, warn};
 
-use super::args::{AuthMethod, PyramidArgs};
-use super::{RoleError, SECRET_BYTES_MAX, bind, read_token, run_role, stop_signal};
-use crate::args::Args;
-use crate::database::psql;
+use super::{RoleError, read_invitation};
 use crate::error::NodeError;
-use crate::home::read_text;
-use crate::inputs::ChainSpec;
+use crate::home::{OBELISK, STANDALONE};
+use crate::listener::{Purpose, bind};
+use crate::node::{NodeSetup, Tasks, Telemetry};
 
-/// Runs the member until a signal stops it, or an operator drains it.
-pub(crate) fn run_pyramid(args: &Args, role: &PyramidArgs) -> Result<(), NodeError> {
-    let role = role.clone().with_config()?;
-    let dir = role.data_dir.as_deref();
-    let dir = dir.ok_or(RoleError::Usage(
-        "no directory; set data_dir in the section [pyramid]",
-    ))?;
-    let chain = select_chain(args, &role)?;
-    let password = role
-        .password_file
-        .as_deref()
-        .map(read_password)
-        .transpose()?;
-    run_role(args, async {
-        let access_to = |address| {
-            Access::new(AccessOptions {
-                address,
-                needs_passwords: role.auth == Some(AuthMethod::ScramSha256),
-                password: password.clone(),
-                tls_cert: role.tls_cert.clone(),
-                tls_key: role.tls_key.clone(),
-                allows_plaintext: role.no_tls,
-            })
-        };
-        let member = open_or_join(dir, &role, access_to).await?;
-        let stop = stop_signal()?;
-        let address = role.listen.map_or_else(|| member.client_address(), Ok);
-        let address = address.map_err(RoleError::Dir)?;
-        let access = access_to(address).map_err(RoleError::Access)?;
-        Ok(serve((member, dir), &role, (address, access), chain, stop).await?)
-    })
+/// Interval at which the metrics of the current use are updated. Too low: CPU time. Too high: they are out of date.
+const USAGE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of connections that the server accepts, with those that only log in or cancel.
+pub(crate) fn connection_count_max() -> usize {
+    2 * Limits::default().session_count_max
 }
 
-/// Returns the genesis of the network on which the database is anchored, and the URL of a node.
-fn select_chain(args: &Args, role: &PyramidArgs) -> Result<Option<(Genesis, String)>, NodeError> {
-    let has_network = args.dev || args.genesis.is_some();
-    match &role.node {
-        None if !has_network && role.journal_owner.is_none() => Ok(None),
-        Some(url) if url.starts_with("http://") || url.starts_with("https://") => {
-            Ok(Some((ChainSpec::of(args)?.genesis, url.clone())))
-        }
-        _ => Err(RoleError::Usage(
-            "anchoring needs --node with an http or https URL, such as http://127.0.0.1:26657",
-        )
-        .into()),
-    }
-}
-
-fn read_password(path: &Path) -> Result<Zeroizing<String>, NodeError> {
-    let text = Zeroizing::new(read_text(path, SECRET_BYTES_MAX)?);
-    Ok(Zeroizing::new(
-        text.lines().next().unwrap_or_default().to_owned(),
-    ))
-}
-
-/// Opens the directory of the member, or joins the cluster and creates it.
-async fn open_or_join(
-    dir: &Path,
-    role: &PyramidArgs,
-    access_to: impl Fn(SocketAddr) -> Result<Access, AccessError>,
-) -> Result<MemberDir, NodeError> {
-    const MEMBER_USAGE: RoleError = RoleError::Usage(
-        "joining needs --member with two addresses of this machine, one for clients and one for peers, such as \
-         10.0.0.2:5432,10.0.0.2:9092",
-    );
-    let advertised = role.member.as_deref().map(parse_member_addresses);
-    let advertised = advertised.transpose().map_err(|_| MEMBER_USAGE)?;
-    loop {
-        if let Some(found) = MemberDir::find(dir).map_err(RoleError::Dir)? {
-            let member = found.member();
-            let joined = (member.client_address.clone(), member.peer_address.clone());
-            if advertised.is_some_and(|advertised| advertised != joined) {
-                return Err(RoleError::OtherAddresses(Box::new(member.clone())).into());
-            }
-            return Ok(found);
-        }
-        if matches!(Obelisk::find_worker(dir), Ok(Some(_))) {
-            let (dir, role) = (dir.to_owned(), JoinRole::Obelisk);
-            return Err(RoleError::OtherRole { dir, role }.into());
-        }
-        let (Some(address), Some(token)) = (&role.join, &role.token_file) else {
-            let (dir, role) = (dir.to_owned(), JoinRole::Pyramid);
-            return Err(RoleError::NotJoined { dir, role }.into());
-        };
-        let token = read_token(token)?;
-        let advertised = advertised.clone().ok_or(MEMBER_USAGE)?;
-        // A member that cannot start would stay in the cluster as a learner.
-        let client_address = role.listen.or_else(|| resolve(&advertised.0));
-        let client_address = client_address.ok_or(MEMBER_USAGE)?;
-        let peer_address = role.peer_listen.or_else(|| resolve(&advertised.1));
-        access_to(client_address).map_err(RoleError::Access)?;
-        drop((
-            bind(client_address).await?,
-            bind(peer_address.ok_or(MEMBER_USAGE)?).await?,
-        ));
-        info!(address, "joining the cluster");
-        let joined = token.join_pyramid(address, dir, advertised).await;
-        joined.map_err(RoleError::Join)?;
-    }
-}
-
-fn resolve(address: &str) -> Option<SocketAddr> {
-    address.to_socket_addrs().ok()?.next()
-}
-
-async fn serve(
-    (mut member, dir): (MemberDir, &Path),
-    role: &PyramidArgs,
-    (address, access): (SocketAddr, Access),
-    chain: Option<(Genesis, String)>,
-    stop: impl Future<Output = ()> + Send + 'static,
-) -> Result<(), RoleError> {
-    let listener = bind(address).await?.into_std();
-    let listener = listener.map_err(|source| RoleError::Listen { address, source })?;
-    let keeper = load_keeper_key(dir)?;
-    let anchoring = chain.map(|(genesis, node)| AnchorSettings {
-        interval: AnchorSettings::INTERVAL,
-        keeper,
-        owner: role.journal_owner,
-        genesis,
-        node,
-    });
-    let prepare = async |database: &Database| {
-        let settings = access.prepare(database, dir).await?;
-        if let Some(anchoring) = &anchoring {
-            // Anchors name its public key.
-            database.set_signing_key(anchoring.keeper.clone());
-        }
-        Ok::<_, RoleError>(settings)
+/// Returns the command that connects to the database.
+pub(crate) fn psql(address: SocketAddr) -> String {
+    let (ip, port) = (address.ip(), address.port());
+    let host = if ip.is_unspecified() {
+        "HOST".to_owned()
+    } else {
+        ip.to_string()
     };
-    let task = anchoring.clone().map(|settings| -> LeaderTask {
-        Arc::new(move |database| {
-            pyralog_anchor::run(database.start_anchoring(), settings.clone()).boxed()
+    format!("psql -h {host} -p {port} -U postgres {DATABASE_NAME}")
+}
+
+/// Returns the URL of the database.
+pub(crate) fn url(address: SocketAddr) -> String {
+    format!("postgresql://{address}/{DATABASE_NAME}")
+}
+
+/// Database that has started, and does not serve clients yet.
+pub(crate) struct OpenPyramid {
+    server: Server,
+    runtime: Handle,
+    pub(crate) address: SocketAddr,
+    /// Number in the cluster; `None` if the node has the only copy.
+    pub(crate) member: Option<u16>,
+}
+
+impl OpenPyramid {
+    /// Opens the database, or creates it, or joins a cluster.
+    pub(crate) async fn open(
+        setup: &NodeSetup<'_>,
+        telemetry: &Telemetry,
+        mut services: ServerServices,
+    ) -> Result<Self, NodeError> {
+        let settings = &setup.settings.database;
+        let mut member = MemberDir::find(&setup.home.data).map_err(RoleError::Dir)?;
+        match &mut member {
+            Some(member) => member.peer_listen = setup.settings.cluster.listen,
+            None if setup.settings.cluster.listen.is_some() => {
+                return Err(NodeError::setting("cluster.listen")(
+                    "the node is not a member of a cluster; remove the setting",
+                ));
+            }
+            None => {}
+        }
+        if member.is_some() && setup.args.failover.is_some() {
+            return Err(NodeError::Usage("a member of a database cluster cannot run with --failover, which restarts it at each takeover; use two processes".to_owned()));
+        }
+        let (listen, tries_next_ports) = match &member {
+            Some(member) if !setup.is_explicit("database.listen") => {
+                (member.client_address().map_err(RoleError::Dir)?, false)
+            }
+            _ => (settings.listen, setup.may_move("database.listen")),
+        };
+        let access = access(setup, listen)?;
+        let (listener, address) = bind(listen, Purpose::DATABASE, tries_next_ports)?;
+        services.database.observer = Some(Arc::new(DatabaseObserver {
+            metrics: Arc::clone(&telemetry.metrics),
+            tracer: telemetry.tracer.clone(),
+            is_text_exported: setup.settings.traces.statement_text,
+        }));
+        services.database.log_min_duration = settings
+            .log_min_duration_statement
+            .0
+            .map(|min| Duration::from_millis(min.get()));
+        let number = member.as_ref().map(|member| member.number);
+        if let Some(member) = &member {
+            info!(
+                "starting member {} with peer address {}",
+                member.number,
+                member.member().peer_address
+            );
+        } else if !setup.home.data.join(ROWS).exists() {
+            info!("creating a new database in {}", setup.home.data.display());
+            let standalone = setup.home.directory.join(STANDALONE);
+            if standalone.join(ROWS).exists() {
+                warn!(
+                    "this is not the database in {0}; to use that one, start with --data-dir {0}",
+                    standalone.display()
+                );
+            }
+        }
+        let settings = ServerSettings {
+            dir: setup.home.data.clone(),
+            member,
+            listener: listener.into_std().map_err(ServerError::Listener)?,
+            access,
+            storage: Options {
+                cache: settings.cache,
+                open_file_count_max: Some(setup.files.database),
+                ..Options::default()
+            },
+            session_count_max: setup.files.database_connection_count_max / 2,
+        };
+        let runtime = setup.sql_runtime.clone().expect("the role has its threads");
+        let server = runtime
+            .spawn(Server::start(settings, services))
+            .await
+            .expect("a panic is a bug")?;
+        Ok(Self {
+            server,
+            runtime,
+            address,
+            member: number,
         })
-    });
-    member.peer_listen = role.peer_listen;
-    let ClusterMember {
-        number,
-        peer_address,
-        ..
-    } = member.member().clone();
-    let member = Member::start(member).await?;
-    info!(
-        "started member {number} with peer address {peer_address}; once the cluster has a leader, connect with: {}",
-        psql(address)
-    );
-    Box::pin(member.serve(listener, prepare, task, stop)).await
+    }
+
+    pub(crate) fn handle(&self) -> ServerHandle {
+        self.server.handle()
+    }
+
+    /// Serves clients until the node stops. The task ends earlier after an error, or if an operator drains the member.
+    pub(crate) fn serve(
+        self,
+        telemetry: &Telemetry,
+        tasks: &mut Tasks,
+    ) -> JoinHandle<Result<(), ServerError>> {
+        let (server, metrics) = (self.handle(), Arc::clone(&telemetry.metrics));
+        tasks.spawn_until_stopped(async move {
+            loop {
+                if let Some(database) = server.database() {
+                    update_usage(&metrics, &database);
+                }
+                tokio::time::sleep(USAGE_INTERVAL).await;
+            }
+        });
+        self.runtime.spawn(self.server.run(tasks.stopped().boxed()))
+    }
+}
+
+/// Checks the passwords and the certificate for clients at an address.
+fn access(setup: &NodeSetup<'_>, address: SocketAddr) -> Result<Access, NodeError> {
+    let settings = &setup.settings.database;
+    let options = AccessOptions {
+        address,
+        needs_passwords: settings.auth == DatabaseAuth::ScramSha256,
+        password: settings
+            .password_file
+            .0
+            .as_deref()
+            .map(read_first_line)
+            .transpose()?,
+        tls_cert: settings.tls_cert.0.clone(),
+        tls_key: settings.tls_key.0.clone(),
+        allows_plaintext: settings.allow_plaintext,
+    };
+    Ok(Access::new(options).map_err(ServerError::Access)?)
+}
+
+/// Joins the cluster that the command line names, unless the node is a member already.
+pub(crate) async fn join(setup: &NodeSetup<'_>) -> Result<(), NodeError> {
+    let usage = || {
+        let message = "joining needs --member with two addresses of this machine, one for clients and one for peers, such as \
+                       10.0.0.2:5432,10.0.0.2:9092";
+        NodeError::Usage(message.to_owned())
+    };
+    let (dir, advertised) = (&setup.home.data, setup.args.member.as_ref());
+    if let Some(found) = MemberDir::find(dir).map_err(RoleError::Dir)? {
+        let joined = found.member();
+        if advertised.is_some_and(|own| {
+            own.client != joined.client_address || own.peer != joined.peer_address
+        }) {
+            return Err(RoleError::OtherAddresses(Box::new(joined.clone())).into());
+        }
+        return Ok(());
+    }
+    let Some((address, token)) = read_invitation(setup.args)? else {
+        if MemberDir::is_joining(dir) {
+            return Err(RoleError::NotJoined {
+                dir: dir.clone(),
+                role: JoinRole::Pyramid,
+            }
+            .into());
+        }
+        return Ok(());
+    };
+    if dir.join(ROWS).exists() {
+        return Err(RoleError::HasDatabase(dir.clone()).into());
+    }
+    if setup.settings.node.roles.obelisk && !dir.join(OBELISK).exists() {
+        return Err(NodeError::Usage("a token admits one role; join with --role pyramid, then restart with both roles and a token for obelisk".to_owned()));
+    }
+    let advertised = advertised.ok_or_else(usage)?;
+    // A member that cannot start would stay in the cluster as a learner.
+    let resolve = |address: &str| address.to_socket_addrs().ok()?.next();
+    let client = setup
+        .is_explicit("database.listen")
+        .then_some(setup.settings.database.listen);
+    let client = client
+        .or_else(|| resolve(&advertised.client))
+        .ok_or_else(usage)?;
+    let peer = setup
+        .settings
+        .cluster
+        .listen
+        .or_else(|| resolve(&advertised.peer))
+        .ok_or_else(usage)?;
+    access(setup, client)?;
+    drop((
+        bind(client, Purpose::DATABASE, false)?,
+        bind(peer, Purpose::MEMBERS, false)?,
+    ));
+    info!(address, "joining the cluster");
+    Ok(token
+        .join_pyramid(address, dir, advertised.clone())
+        .await
+        .map_err(RoleError::Join)?)
 }

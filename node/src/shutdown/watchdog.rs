@@ -18,13 +18,14 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use pyralog_core::exit::Exit;
+use pyralog_io::exit::Exit;
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::runtime::Runtime;
 use tokio::sync::{oneshot, watch};
 
 use super::STOP_TIMEOUT;
 use crate::error::NodeError;
+use pyralog_terminal::CommandError as _;
 
 /// Timeout for the final message, and then for `exit`. The reader of standard error and
 /// the disk may be stuck. Too low: a machine under load loses the message and the exit
@@ -88,7 +89,7 @@ impl Watchdog {
     /// this exit code. The first error counts.
     pub(super) fn on_halt(&mut self, exit: Exit) {
         self.halted.send_if_modified(|known| {
-            let is_news = matches!(known, None | Some(Exit::Clean));
+            let is_news = matches!(known, None | Some(Exit::Ok));
             if is_news {
                 *known = Some(exit);
             }
@@ -114,7 +115,7 @@ async fn wait(
         signal = next_signal() => Some(signal),
     };
     // Include errors that occurred meanwhile.
-    let exit = has_halted.borrow().unwrap_or(Exit::Clean);
+    let exit = has_halted.borrow().unwrap_or(Exit::Ok);
     match signal {
         None => ForcedExit::Timeout { exit },
         Some(signal) => ForcedExit::SecondSignal { signal, exit },
@@ -129,7 +130,7 @@ impl ForcedExit {
                 let seconds = STOP_TIMEOUT.as_secs();
                 let error = NodeError::ShutdownTimeout { seconds };
                 let exit = match exit {
-                    Exit::Clean => error.exit_code(),
+                    Exit::Ok => error.exit_code(),
                     // The exit code of the first error tells the operator what to do.
                     failed => failed,
                 };
@@ -143,16 +144,16 @@ impl ForcedExit {
 /// Ends the process.
 pub(super) fn force_exit(late: ForcedExit) {
     let (text, exit) = late.message_and_exit_code();
-    let (said, is_said) = mpsc::sync_channel::<Infallible>(0);
+    let (writing, written) = mpsc::sync_channel::<Infallible>(0);
     let say = move || {
         // Ignore write errors: there is no other way to report them.
         let _ = writeln!(std::io::stderr().lock(), "{text}");
-        drop(said);
+        drop(writing);
     };
     // If the thread cannot start, the message is lost.
     let _ = thread::Builder::new().spawn(say);
     // The process ends in any case.
-    let _ = is_said.recv_timeout(EXIT_TIMEOUT);
+    let _ = written.recv_timeout(EXIT_TIMEOUT);
     exit_or_kill(exit);
 }
 

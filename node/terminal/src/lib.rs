@@ -7,6 +7,7 @@
 //! - every read has a size limit, and a file is written completely or not at all;
 //! - the exit code tells which kind of action is needed ([`Exit`]).
 
+pub mod audit;
 mod error;
 mod exit;
 pub mod files;
@@ -14,8 +15,10 @@ pub mod genesis;
 pub mod input;
 mod output;
 mod progress;
+pub mod trust;
 
 pub use error::ConsoleError;
-pub use exit::{CommandError, Exit, run};
+pub use exit::{CommandError, run};
 pub use output::{Console, Format, Row, format_rows, format_table, wrap};
 pub use progress::ProgressBar;
+pub use pyralog_io::exit::Exit;

@@ -33,8 +33,8 @@ spec:
       initContainers:
         - name: restore
           {{- include "pyralog.container" . | nindent 10 }}
-          command: [sh, -c, 'for store in "$PYRALOG_HOME"/*/store; do [ -d "$store" ] && exit; done; exec pyralog "$@"', restore]
-          args: {{ concat (list "snapshot" "restore" "--genesis=/etc/pyralog/genesis.toml" (print "--node=" .Values.snapshot.node)) .Values.snapshot.args | toJson }}
+          command: [sh, -c, 'for store in "$PYRALOG_HOME"/*/store; do [ -d "$store" ] && exit; done; exec pyralog-node "$@"', restore]
+          args: {{ concat (list "data" "state-sync" "--genesis=/etc/pyralog/genesis.toml" (print "--node=" .Values.snapshot.node)) .Values.snapshot.args | toJson }}
       {{- end }}
       containers:
         - name: node

@@ -1,5 +1,7 @@
 //! Access to files and sockets that all parts of Pyralog share.
 
+pub mod exit;
 pub mod file;
 pub mod listener;
 pub mod lock;
+pub mod text;

@@ -23,13 +23,13 @@ async fn load_test_ends_without_pending_or_permanently_rejected_transfers() {
         // So few transfers that none expires before the phase ends.
         let few = ["--seconds", "1", "--accounts", "80", "--batch", "5"];
         let ended = load(&url, &[&few[..], &["--rate", "200"]].concat()).await;
-        let said = String::from_utf8_lossy(&ended.stdout);
+        let printed = String::from_utf8_lossy(&ended.stdout);
         let failed = String::from_utf8_lossy(&ended.stderr);
         assert!(ended.status.success(), "{failed}");
-        assert!(said.contains("\nfixed "), "{said}");
-        assert!(!said.contains("permanent"), "{said}");
+        assert!(printed.contains("\nfixed "), "{printed}");
+        assert!(!printed.contains("permanent"), "{printed}");
         let status = node.client().node_status().await.unwrap();
-        assert_eq!(status.pending, 0, "{said}");
+        assert_eq!(status.pending, 0, "{printed}");
     })
     .await;
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! seed ─▶ Plan ─▶ Round ─▶ Nemesis: inject, wait, heal, wait for the recovery ─▶ next round
 //!                              │ signals, files, proxies
-//!         load ─────────▶ System (a network or a database cluster) ◀── Checker, all the time ─▶ ChaosReport
+//!         load ─────────▶ System (network, cluster or three sites) ◀── Checker, all the time ─▶ ChaosReport
 //! ```
 //!
 //! Invariants:
@@ -15,11 +15,14 @@
 
 mod checker;
 mod cluster;
+mod histories;
 mod html;
+mod multisite;
 mod nemesis;
 mod network;
 mod plan;
 mod report;
+mod servers;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -31,6 +34,7 @@ pub use self::report::{ChaosReport, FaultRoundRecord};
 
 use self::checker::{Checker, NodeState};
 use self::cluster::Cluster;
+use self::multisite::Sites;
 use self::nemesis::Nemesis;
 use self::network::Network;
 use self::plan::{FaultModel, Plan};
@@ -40,10 +44,10 @@ use super::{Attack, CheckReport, NetError, Options};
 /// Options of a chaos test.
 #[derive(Clone, Debug)]
 pub struct ChaosOptions {
-    /// Network to create. A cluster uses only its name and its program.
+    /// Network to create. The other systems use only its name and its program.
     pub net: Options,
-    /// Test a database cluster of three members under pgbench, instead of a network.
-    pub is_cluster: bool,
+    /// System under test.
+    pub system: SystemKind,
     /// Seed of the faults.
     pub seed: u64,
     /// Time after which no further round starts.
@@ -52,9 +56,25 @@ pub struct ChaosOptions {
     pub is_soak: bool,
 }
 
+/// System under test, with its workload.
+#[derive(Clone, Copy, Debug)]
+pub enum SystemKind {
+    /// Network under transfers.
+    Network,
+    /// Database cluster with all roles, under random transactions.
+    Cluster {
+        /// Adds pgbench to the load.
+        has_pgbench: bool,
+    },
+    /// Three sites of multi-site replication, which all write.
+    Multisite,
+}
+
 /// Name and files of a process under test.
 struct NodeInfo {
     name: String,
+    /// The nodes of a group have the same data at the same position.
+    group: usize,
     directory: PathBuf,
     log: PathBuf,
 }
@@ -108,22 +128,34 @@ pub async fn run(
     on_round: impl FnMut(&FaultRoundRecord),
 ) -> Result<ChaosReport, NetError> {
     let proxies = Proxies::default();
-    if options.is_cluster {
-        Box::pin(test(
-            Cluster::start(options, &proxies).await?,
-            options,
-            &proxies,
-            on_round,
-        ))
-        .await
-    } else {
-        Box::pin(test(
-            Network::start(options, &proxies).await?,
-            options,
-            &proxies,
-            on_round,
-        ))
-        .await
+    match options.system {
+        SystemKind::Network => {
+            Box::pin(test(
+                Network::start(options, &proxies).await?,
+                options,
+                &proxies,
+                on_round,
+            ))
+            .await
+        }
+        SystemKind::Cluster { has_pgbench } => {
+            Box::pin(test(
+                Cluster::start(options, &proxies, has_pgbench).await?,
+                options,
+                &proxies,
+                on_round,
+            ))
+            .await
+        }
+        SystemKind::Multisite => {
+            Box::pin(test(
+                Sites::start(options, &proxies).await?,
+                options,
+                &proxies,
+                on_round,
+            ))
+            .await
+        }
     }
 }
 
@@ -138,7 +170,10 @@ async fn test(
         .iter()
         .map(|member| member.name.clone())
         .collect();
-    let checker = Checker::new(names.clone());
+    let checker = Checker::new(
+        names.clone(),
+        system.nodes().iter().map(|node| node.group).collect(),
+    );
     let mut model = system.fault_model();
     if options.is_soak {
         model.restartable.retain(|node| *node != 0);
@@ -180,10 +215,10 @@ async fn test(
     Ok(ChaosReport {
         title: format!(
             "{}, seed {}",
-            if options.is_cluster {
-                "cluster"
-            } else {
-                options.net.consensus.as_str()
+            match options.system {
+                SystemKind::Network => options.net.consensus.as_str(),
+                SystemKind::Cluster { .. } => "cluster",
+                SystemKind::Multisite => "multisite",
             },
             options.seed
         ),

@@ -40,11 +40,13 @@ pub enum NetError {
     /// pgbench cannot be started.
     #[error("cannot start pgbench: {0}; install PostgreSQL's client programs")]
     NoPgbench(#[source] io::Error),
-    /// pgbench has not created its tables in time.
-    #[error("pgbench cannot create its tables in the new cluster:\n{output}")]
-    PgbenchInitialization {
-        /// Output of the last attempt.
-        output: String,
+    /// The system of a chaos test has not come up.
+    #[error("cannot set up the system: {reason}\nits logs are in {}", .directory.display())]
+    ChaosSetup {
+        /// Error of the step that has failed.
+        reason: String,
+        /// Directory with the logs and the data of all nodes.
+        directory: PathBuf,
     },
     /// A network with this name exists already.
     #[error(

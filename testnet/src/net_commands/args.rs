@@ -116,6 +116,7 @@ pub(crate) struct AttackArgs {
 
 /// Arguments of `chaos`.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct ChaosArgs {
     /// Seed of the faults [default: random]
     #[arg(long)]
@@ -123,9 +124,15 @@ pub(crate) struct ChaosArgs {
     /// Consensus engine
     #[arg(long, default_value = ConsensusKind::Tendermint.as_str(), value_parser = engine())]
     pub(crate) engine: ConsensusKind,
-    /// Test a database cluster of three members under pgbench, instead of a network
+    /// Test a database cluster of three Pyramid and three Obelisk members, instead of a network
     #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak"])]
     pub(crate) cluster: bool,
+    /// Add pgbench to the load of the cluster
+    #[arg(long, requires = "cluster")]
+    pub(crate) pgbench: bool,
+    /// Test three sites of multi-site replication, instead of a network
+    #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak", "cluster"])]
+    pub(crate) multisite: bool,
     /// Time after which no further round starts, in seconds
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: u64,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pyralog_genesis::ConsensusKind;
-use pyralog_testnet::net::chaos::{self, ChaosOptions, FaultRoundRecord};
+use pyralog_testnet::net::chaos::{self, ChaosOptions, FaultRoundRecord, SystemKind};
 use pyralog_testnet::net::{NetError, Options};
 use tokio::runtime::Builder;
 
@@ -15,14 +15,19 @@ const RANDOM_SEED_END: u64 = 1_000_000;
 
 pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
     let seed = args.seed.unwrap_or_else(|| random_seed() % RANDOM_SEED_END);
-    let name = format!(
-        "chaos-{}-{seed}",
-        if args.cluster {
-            "cluster"
-        } else {
-            args.engine.as_str()
-        }
-    );
+    let (system, name) = if args.cluster {
+        (
+            SystemKind::Cluster {
+                has_pgbench: args.pgbench,
+            },
+            "cluster",
+        )
+    } else if args.multisite {
+        (SystemKind::Multisite, "multisite")
+    } else {
+        (SystemKind::Network, args.engine.as_str())
+    };
+    let name = format!("chaos-{name}-{seed}");
     let (command, path) = (
         replay_command(&args, seed),
         args.report
@@ -54,7 +59,7 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
                     .expect("the names of engines are valid in a chain id"),
             )
         },
-        is_cluster: args.cluster,
+        system,
         seed,
         duration: Duration::from_secs(args.seconds),
         is_soak: args.soak,
@@ -85,6 +90,8 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
 fn replay_command(args: &ChaosArgs, seed: u64) -> String {
     let system = if args.cluster {
         "--cluster".to_owned()
+    } else if args.multisite {
+        "--multisite".to_owned()
     } else {
         format!("--engine {}", args.engine)
     };
@@ -92,6 +99,7 @@ fn replay_command(args: &ChaosArgs, seed: u64) -> String {
         "pyralog-testnet chaos {system} --seed {seed} --seconds {}",
         args.seconds
     )];
+    words.extend(args.pgbench.then(|| "--pgbench".to_owned()));
     words.extend(args.soak.then(|| "--soak".to_owned()));
     words.extend(args.set.iter().map(|setting| format!("--set '{setting}'")));
     words.join(" ")

@@ -3,6 +3,8 @@
 //!
 //! Tests must keep the direction too, but may use any external crate.
 
+use std::collections::BTreeSet;
+
 use crate::policy::Policy;
 use crate::shared_build::DEPS_PACKAGE;
 use crate::workspace::{DependencyKind, Package, Workspace};
@@ -30,6 +32,17 @@ const EXCLUSIVE_CRATES: &[(&str, &str)] = &[
     ("rocksdb", "cluster/kv"),
 ];
 
+/// Engines that only the server links.
+const SERVER_ENGINES: &[&str] = &["datafusion", "openraft", "rocksdb"];
+
+/// Folders of crates, and the crates that they must not reach through any chain of dependencies.
+const UNREACHABLE_CRATES: &[(&str, &[&str])] = &[
+    ("cli", SERVER_ENGINES),
+    ("sdk/rust", SERVER_ENGINES),
+    ("cluster/pgwire", &["pyralog-sql"]),
+    ("cluster/pyramid", &["pyralog-sql"]),
+];
+
 /// Finds crates without a policy, and forbidden dependencies.
 pub fn check(tree: &Tree) -> Vec<Violation> {
     let workspace = Workspace::of(tree);
@@ -46,6 +59,7 @@ pub fn check(tree: &Tree) -> Vec<Violation> {
                 ),
             )),
         }
+        found.extend(check_reach(&workspace, package));
     }
     found
 }
@@ -73,6 +87,32 @@ fn check_package(
         }));
     }
     found
+}
+
+fn check_reach(workspace: &Workspace<'_>, package: &Package<'_>) -> Option<Violation> {
+    let (_, forbidden) = UNREACHABLE_CRATES
+        .iter()
+        .find(|(folder, _)| *folder == package.folder())?;
+    let mut visited = BTreeSet::new();
+    let mut open = vec![(package, package.name().to_owned())];
+    while let Some((user, path)) = open.pop() {
+        for dependency in user.dependencies() {
+            let name = workspace.package_name(&dependency);
+            if dependency.kind == DependencyKind::Development || !visited.insert(name.to_owned()) {
+                continue;
+            }
+            let path = format!("{path} → {name}");
+            if forbidden.iter().any(|family| is_in_family(name, family)) {
+                let message = format!(
+                    "`{}` may not link `{name}`: {path}; move the code that needs it to a crate of the server",
+                    package.name()
+                );
+                return Some(Violation::new(user.manifest.path, dependency.line, message));
+            }
+            open.extend(workspace.find_package(name).map(|used| (used, path)));
+        }
+    }
+    None
 }
 
 fn is_workspace_crate(name: &str) -> bool {

@@ -73,7 +73,9 @@ fn only_tests_of_pure_crates_may_use_impure_crates() {
         "tokio",
         "tokio_util",
     ] {
-        let product = primitives_with(&format!("[dependencies]\n{name} = \"1\"\n"));
+        let mut product = primitives_with(&format!("[dependencies]\n{name} = \"1\"\n"));
+        // Otherwise the command line would reach an engine too.
+        product.insert("cli/Cargo.toml", &manifest("pyralog", ""));
         assert_found(
             direction::check,
             &product,
@@ -124,5 +126,31 @@ fn only_tests_may_use_test_support() {
         &tree,
         "primitives/Cargo.toml:7",
         "may not use",
+    );
+}
+
+#[test]
+fn engine_that_the_command_line_reaches_indirectly_is_found() {
+    let mut tree = tree_with(
+        "cluster/raft/Cargo.toml",
+        &manifest("pyralog-raft", "[dependencies]\nopenraft = \"1\"\n"),
+    );
+    tree.insert(
+        "cli/Cargo.toml",
+        &manifest(
+            "pyralog",
+            "[dev-dependencies]\npyralog-raft.workspace = true\n",
+        ),
+    );
+    assert_clean(direction::check, &tree);
+    tree.insert(
+        "cli/Cargo.toml",
+        &manifest("pyralog", "[dependencies]\npyralog-raft.workspace = true\n"),
+    );
+    assert_found(
+        direction::check,
+        &tree,
+        "cluster/raft/Cargo.toml:7",
+        "pyralog → pyralog-raft → openraft",
     );
 }

@@ -28,6 +28,14 @@ pub(super) struct Chain {
     pub(super) settings: Option<Settings>,
 }
 
+impl Chain {
+    /// Reports whether the node runs a chain. Its roles may be on its command line, so the files decide.
+    pub(super) fn has_network(&self) -> bool {
+        let has = |name| self.dir.join(name).exists();
+        has("store") || has("abci-store") || !has("rows")
+    }
+}
+
 /// Returns the directory with this name, or that of the node that started last.
 pub(super) fn find_chain(home: &Path, name: Option<&str>) -> Result<Option<PathBuf>, CliError> {
     if let Some(name) = name {
@@ -150,12 +158,12 @@ fn check_settings(settings: &Settings, chain: &Chain, config: &mut Section<'_>) 
             );
         }
     }
-    if !database.enabled {
+    if !settings.node.roles.pyramid {
         return;
     }
     let tls_files = [&database.tls_cert.0, &database.tls_key.0];
-    let is_protected =
-        database.auth == DatabaseAuth::ScramSha256 && tls_files.iter().all(|file| file.is_some());
+    let is_protected = database.auth == DatabaseAuth::ScramSha256
+        && (database.allow_plaintext || tls_files.iter().all(|file| file.is_some()));
     if !database.listen.ip().is_loopback() && !is_protected {
         let problem = format!(
             "other machines can reach the database at {}, so it needs passwords and TLS",

@@ -54,7 +54,11 @@ pub(super) fn check(chain: &Chain, is_stopped: bool, report: &mut Report) {
             "raise nofile in /etc/security/limits.conf, or set LimitNOFILE=65536 under systemd",
         );
     }
-    check_ports(settings, &mut report.section(Area::Ports));
+    check_ports(
+        settings,
+        chain.has_network(),
+        &mut report.section(Area::Ports),
+    );
 }
 
 fn check_disk(dir: &Path, settings: &Settings, disk: &mut Section<'_>) {
@@ -126,7 +130,11 @@ fn check_memory(settings: &Settings, limits: &mut Section<'_>) {
         settings.mempool.bytes_max,
         settings.rpc.unsent_bytes_max,
     ];
-    let database = settings.database.enabled.then_some(settings.database.cache);
+    let database = settings
+        .node
+        .roles
+        .pyramid
+        .then_some(settings.database.cache);
     let needed: u64 = budgets
         .into_iter()
         .chain(database)
@@ -156,20 +164,29 @@ fn memory_bytes() -> Option<u64> {
     Some((kibibytes * 1024).min(limit.unwrap_or(u64::MAX)))
 }
 
-fn check_ports(settings: &Settings, ports: &mut Section<'_>) {
+fn check_ports(settings: &Settings, has_network: bool, ports: &mut Section<'_>) {
     for (setting, address, is_enabled) in [
-        ("rpc.listen", settings.rpc.listen, true),
+        ("rpc.listen", settings.rpc.listen, has_network),
         ("metrics.listen", settings.metrics.listen, true),
-        ("p2p.listen", settings.p2p.listen, settings.p2p.enabled),
+        (
+            "p2p.listen",
+            settings.p2p.listen,
+            has_network && settings.p2p.enabled,
+        ),
         (
             "database.listen",
             settings.database.listen,
-            settings.database.enabled,
+            settings.node.roles.pyramid || !has_network,
+        ),
+        (
+            "obelisk.listen",
+            settings.obelisk.listen,
+            settings.node.roles.obelisk,
         ),
         (
             "console.listen",
             settings.console.listen,
-            settings.console.enabled,
+            has_network && settings.console.enabled,
         ),
     ] {
         match is_enabled.then(|| TcpListener::bind(address)) {

@@ -12,7 +12,7 @@ use pyralog_primitives::PublicKey;
 use super::{Area, Report, Section, Severity, now};
 use crate::commands::network::MISSED_COUNT_MAX;
 use crate::commands::node_report::NodeReport;
-use crate::node::NodeError;
+use pyralog_sdk::RequestError;
 
 /// Timeout for connecting to a peer. Too low: distant peers seem down. Too high: the user waits.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -24,7 +24,7 @@ const CLOCK_OFFSET_MS_MAX: u64 = 5_000;
 
 /// Returns the state of the node, if it responds and belongs to the network of the home directory.
 pub(super) fn check_identity(
-    node: Result<NodeReport, NodeError>,
+    node: Result<NodeReport, RequestError>,
     genesis: Option<&Genesis>,
     report: &mut Report,
 ) -> Option<NodeReport> {
@@ -51,7 +51,7 @@ pub(super) fn check_identity(
             return Some(node);
         }
         (
-            Err(NodeError::Unreachable {
+            Err(RequestError::Unreachable {
                 endpoint, problem, ..
             }),
             _,
@@ -63,6 +63,20 @@ pub(super) fn check_identity(
         (Err(error), _) => section.fail("node_error", error, "read the log of the node"),
     }
     None
+}
+
+/// Reports whether the database of a node without a chain accepts connections.
+pub(super) fn check_database(url: &pyralog_client::ServerUrl, report: &mut Report) -> bool {
+    let mut section = report.section(Area::Node);
+    TcpStream::connect((url.host.as_str(), url.port))
+        .map_err(|error| {
+            section.fail(
+                "node_down",
+                format!("no database responds at {url}: {error}"),
+                "start it; if it exits, the end of its log names the cause",
+            );
+        })
+        .is_ok()
 }
 
 pub(super) fn check(node: Option<&NodeReport>, settings: Option<&Settings>, report: &mut Report) {
@@ -127,7 +141,7 @@ fn check_health(node: &NodeReport, report: &mut Report) {
             ("chain", Severity::Warning) => (
                 Area::Node,
                 "syncing",
-                "wait; `pyralog top` shows the progress",
+                "wait; `pyralog node top` shows the progress",
             ),
             ("chain", Severity::Failure) => (
                 Area::Node,
@@ -211,7 +225,7 @@ fn check_peers(node: &NodeReport, section: &mut Section<'_>) {
         section.warn(
             "foreign_peers",
             problem,
-            "if it is a configured peer, compare `pyralog genesis hash FILE` on both machines",
+            "if it is a configured peer, compare `pyralog network genesis hash FILE` on both machines",
         );
     }
     if let Some(ban) = peers.banned.first() {
@@ -225,7 +239,7 @@ fn check_peers(node: &NodeReport, section: &mut Section<'_>) {
         section.warn(
             "banned_peers",
             problem,
-            "to lift a ban, run `pyralog peers unban KEY`",
+            "to lift a ban, run `pyralog node peers unban KEY`",
         );
     }
 }

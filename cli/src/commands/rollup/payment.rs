@@ -1,4 +1,4 @@
-//! `pyralog rollup transfer` and `withdraw`: sends a transaction to the sequencer until the chain has settled it.
+//! `pyralog zk rollup transfer` and `withdraw`: sends a transaction to the sequencer until the chain has settled it.
 
 use std::time::{Duration, Instant};
 
@@ -12,16 +12,17 @@ use pyralog_terminal::format_table;
 use pyralog_zk::rollup::{RollupSigner, Transition};
 use serde_json::json;
 
-use super::sequencer::{CODE_INVALID, SUBMIT_METHOD};
-use super::{Rollup, RollupError, account_id};
+use super::{RollupError, account_id};
 use crate::account_ref::AccountRef;
 use crate::args::RollupPayment;
 use crate::context::Context;
 use crate::describe::sanitize;
-use crate::endpoint::{Endpoint, UrlSource};
 use crate::error::CliError;
-use crate::node::{NodeClient, root_cause};
 use crate::sending::{Network, Signer};
+use pyralog_sdk::rollup::Rollup;
+use pyralog_sdk::rollup::{CODE_INVALID, SUBMIT_METHOD};
+use pyralog_sdk::{NodeClient, root_cause};
+use pyralog_sdk::{NodeEndpoint, UrlSource};
 
 /// Interval at which the command resends the transaction and reads the chain. A restarted sequencer has lost
 /// its mempool.
@@ -33,7 +34,7 @@ pub(super) fn pay(
     args: &RollupPayment,
     context: &Context<'_>,
 ) -> Result<(), CliError> {
-    let (rollup, console) = (Rollup::open(name, context)?, context.console);
+    let (rollup, console) = (Rollup::open(context.node()?, name)?, context.console);
     let network = Network::of(&rollup.node.request(PyralogClient::node_status)?);
     network.check_development_keys(&rollup.node, to.into_iter().chain([&args.from]))?;
     let key = Signer::find(&args.from, || context.keyring())?
@@ -68,7 +69,7 @@ pub(super) fn pay(
     };
 
     let sequencer = NodeClient::new(
-        Endpoint {
+        NodeEndpoint {
             url: args.sequencer.clone(),
             origin: UrlSource::Flag,
         },

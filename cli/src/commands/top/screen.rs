@@ -1,4 +1,4 @@
-//! Layout of `pyralog top`: a summary above three tables. A small terminal shows one table at a time.
+//! Layout of `pyralog node top`: a summary above three tables. A small terminal shows one table at a time.
 
 use pyralog_api::CheckStatus;
 use pyralog_primitives::TimestampMs;
@@ -13,7 +13,7 @@ use ratatui::widgets::{Block, Paragraph, Row, Table, Tabs, Widget as _};
 use super::Sample;
 use crate::commands::network::MISSED_COUNT_MAX;
 use crate::describe::sanitize;
-use crate::node::NodeError;
+use pyralog_sdk::RequestError;
 
 const TITLES: [&str; 3] = ["1 Blocks", "2 Validators", "3 Peers"];
 /// Smallest width at which all tables are shown side by side.
@@ -53,7 +53,7 @@ impl Screen {
         }
     }
 
-    pub(super) fn on_sample(&mut self, sample: Result<Sample, NodeError>) {
+    pub(super) fn on_sample(&mut self, sample: Result<Sample, RequestError>) {
         self.error = sample.as_ref().err().map(ToString::to_string);
         if let Ok(sample) = sample {
             self.sample = sample;

@@ -52,7 +52,20 @@ impl Running {
 
 fn mirror(source: &Postgres, target: &Pyralog, tables: &[&str]) -> Mirror {
     let tables = tables.iter().map(|table| table.parse().unwrap()).collect();
-    Mirror::new("test", source.config(), target.config(), tables).unwrap()
+    Mirror::new(
+        "test",
+        endpoint(&source.config()),
+        endpoint(&target.config()),
+        tables,
+    )
+    .unwrap()
+}
+
+fn endpoint(config: &tokio_postgres::Config) -> pyralog_client::Endpoint {
+    let (port, database) = (config.get_ports()[0], config.get_dbname().unwrap());
+    let password = servers::PASSWORD.replace(' ', "%20");
+    let url = format!("postgresql://postgres:{password}@127.0.0.1:{port}/{database}");
+    url.parse::<pyralog_client::ServerUrl>().unwrap().into()
 }
 
 async fn connect(config: tokio_postgres::Config) -> Client {

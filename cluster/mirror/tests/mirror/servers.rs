@@ -161,8 +161,16 @@ impl Pyralog {
 
     fn run(dir: &Path, port: u16) -> Child {
         let mut command = Command::new(program());
-        command.args(["db", "serve", "--listen", &format!("127.0.0.1:{port}")]);
-        command.arg(dir.join("data"));
+        command.args([
+            "--role=pyramid",
+            "--with-unused-ports",
+            &format!("--set=database.listen=127.0.0.1:{port}"),
+        ]);
+        command
+            .arg("--home")
+            .arg(dir)
+            .arg("--data-dir")
+            .arg(dir.join("data"));
         let log = File::options()
             .create(true)
             .append(true)
@@ -180,7 +188,7 @@ impl Pyralog {
         self.process.wait().unwrap();
         let mut command = Command::new(program());
         command
-            .args(["db", "verify"])
+            .args(["data", "verify"])
             .arg(self.dir.path().join("data"));
         assert!(command.status().unwrap().success());
     }
@@ -194,13 +202,13 @@ impl Pyralog {
     }
 }
 
-/// Returns the path of `pyralog`.
+/// Returns the path of `pyralog-node`.
 fn program() -> PathBuf {
     let program = std::env::var_os("PYRALOG_BIN").map(PathBuf::from);
     let program = program.unwrap_or_else(|| {
         // Tests lie in `deps` below the programs.
         let test = std::env::current_exe().unwrap();
-        test.ancestors().nth(2).unwrap().join("pyralog")
+        test.ancestors().nth(2).unwrap().join("pyralog-node")
     });
     assert!(
         fs::exists(&program).unwrap(),

@@ -10,7 +10,7 @@ use super::clock::{Stamp, Time};
 use super::row::{Row, RowId};
 use super::store::{Site, SiteReader};
 use super::table::DefinitionHash;
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Rows of a peer. A site may merge deltas late, twice and in any order.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ impl Delta {
         local: &Site,
         peer: &mut impl SiteReader,
         ids: &[RowId],
-    ) -> Result<Self, GossipError> {
+    ) -> Result<Self, MultisiteError> {
         let rows = peer.rows(ids).await?;
         // The rows fit the definitions only if the peer had these both before and after.
         local.check_peer(&peer.site().await?)?;
@@ -59,13 +59,13 @@ impl Delta {
 
 impl Site {
     /// Checks that this site can merge the rows of another one.
-    pub(crate) fn check_peer(&self, peer: &Self) -> Result<(), GossipError> {
+    pub(crate) fn check_peer(&self, peer: &Self) -> Result<(), MultisiteError> {
         if peer.id == self.id {
-            Err(GossipError::SameSite)
+            Err(MultisiteError::SameSite)
         } else if peer.is_importing() || self.is_importing() {
-            Err(GossipError::Importing)
+            Err(MultisiteError::Importing)
         } else if peer.definitions != self.definitions {
-            Err(GossipError::SchemaMismatch)
+            Err(MultisiteError::SchemaMismatch)
         } else {
             Ok(())
         }
@@ -77,7 +77,7 @@ pub(crate) async fn pull(
     local: &Site,
     peer: &mut impl SiteReader,
     limit: usize,
-) -> Result<Option<Delta>, GossipError> {
+) -> Result<Option<Delta>, MultisiteError> {
     let remote = peer.site().await?;
     local.check_peer(&remote)?;
     let ranges = remote.vector.stamps().map(|through| Range {

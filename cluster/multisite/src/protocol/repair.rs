@@ -7,7 +7,7 @@
 use super::pull::Delta;
 use super::row::RowId;
 use super::store::SiteReader;
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Depth-first comparison with a peer. It has at most 256 nodes for each level.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl Repair {
         local: &mut impl SiteReader,
         peer: &mut impl SiteReader,
         limit: usize,
-    ) -> Result<Option<Delta>, GossipError> {
+    ) -> Result<Option<Delta>, MultisiteError> {
         if self.ids.len() >= limit || self.nodes.is_empty() {
             let rest = self.ids.len().saturating_sub(limit);
             let site = local.site().await?;

@@ -27,7 +27,7 @@ use self::oracle::Oracle;
 use super::{
     Delta, Key, Operation, Progress, Repair, SiteReader as _, Values, capture, merge, pull,
 };
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Events in the phase with faults.
 const STEPS: usize = 4_000;
@@ -39,7 +39,7 @@ const TASKS_MAX: usize = 6;
 const START: u64 = 1_800_000_000_000;
 
 type Shared = Rc<RefCell<World>>;
-type Task = Pin<Box<dyn Future<Output = Result<(), GossipError>>>>;
+type Task = Pin<Box<dyn Future<Output = Result<(), MultisiteError>>>>;
 
 /// State of a run.
 struct World {
@@ -322,7 +322,7 @@ fn run_with_faults(shared: &Shared) {
             Event::PollTask if !tasks.is_empty() => {
                 if let Poll::Ready(result) = poll(tasks[index].as_mut()) {
                     assert!(
-                        !matches!(result, Err(GossipError::Corrupt(_))),
+                        !matches!(result, Err(MultisiteError::Corrupt(_))),
                         "{result:?}"
                     );
                     drop(tasks.swap_remove(index));
@@ -333,14 +333,14 @@ fn run_with_faults(shared: &Shared) {
     }
 }
 
-async fn capture_all(shared: &Shared, site: usize, limit: usize) -> Result<(), GossipError> {
+async fn capture_all(shared: &Shared, site: usize, limit: usize) -> Result<(), MultisiteError> {
     let mut local = Connection::open(shared, site, site);
     while capture(&mut local, limit).await? == Progress::Partial {}
     Ok(())
 }
 
 /// Lets each site capture its changes, and merge those of its neighbours in a line.
-async fn healed_round(shared: &Shared, limit: usize) -> Result<(), GossipError> {
+async fn healed_round(shared: &Shared, limit: usize) -> Result<(), MultisiteError> {
     let count = shared.borrow().databases.len();
     for site in 0..count {
         capture_all(shared, site, limit).await?;
@@ -427,7 +427,7 @@ fn repair_fetches_no_rows_from_before_a_migration() {
             let mut repair = Repair::new();
             loop {
                 if let Some(delta) = repair.step(&mut local, &mut peer, 100).await? {
-                    return Ok::<_, GossipError>(delta);
+                    return Ok::<_, MultisiteError>(delta);
                 }
             }
         });

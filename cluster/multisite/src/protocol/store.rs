@@ -8,7 +8,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use super::clock::{SiteId, Stamp, Time, VersionVector};
 use super::row::{Digest, Row, RowId, Values};
 use super::table::{DefinitionHash, Key, Tables};
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Position in the record log of the local database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize, BorshDeserialize)]
@@ -131,7 +131,7 @@ pub(crate) struct Summary {
 
 /// Replicated state of a site, for reading. Each call may see a later state than the one before.
 pub(crate) trait SiteReader {
-    async fn site(&mut self) -> Result<Site, GossipError>;
+    async fn site(&mut self) -> Result<Site, MultisiteError>;
 
     /// Returns the first rows whose entry for an origin is in `(after, through]`, ordered by it.
     async fn changed_rows(
@@ -139,30 +139,30 @@ pub(crate) trait SiteReader {
         after: Stamp,
         through: Time,
         limit: usize,
-    ) -> Result<Vec<(Time, RowId)>, GossipError>;
+    ) -> Result<Vec<(Time, RowId)>, MultisiteError>;
 
-    /// Returns the rows that have a state. Fails with [`GossipError::BatchTooLarge`] if there are several,
+    /// Returns the rows that have a state. Fails with [`MultisiteError::BatchTooLarge`] if there are several,
     /// and they need too much memory.
-    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, GossipError>;
+    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, MultisiteError>;
 
     /// Returns the children of a node of the Merkle tree that have rows, by the next byte of their prefix.
-    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, GossipError>;
+    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, MultisiteError>;
 
     /// Returns the first digests under a node.
     async fn digests(
         &mut self,
         prefix: &[u8],
         limit: usize,
-    ) -> Result<BTreeMap<RowId, Digest>, GossipError>;
+    ) -> Result<BTreeMap<RowId, Digest>, MultisiteError>;
 }
 
 /// Local database. Its transactions are `READ COMMITTED`. After an error, the caller rolls back.
 pub(crate) trait Store: SiteReader {
     /// Begins a transaction that excludes those of other agents of the site.
-    async fn begin(&mut self) -> Result<TransactionStart, GossipError>;
+    async fn begin(&mut self) -> Result<TransactionStart, MultisiteError>;
 
-    /// Reads committed records. Fails with [`GossipError::Conflict`] if the definitions have changed.
-    async fn records(&mut self, from: Version) -> Result<Page, GossipError>;
+    /// Reads committed records. Fails with [`MultisiteError::Conflict`] if the definitions have changed.
+    async fn records(&mut self, from: Version) -> Result<Page, MultisiteError>;
 
     /// Returns the first rows of a table after a key, at a version. A key without values precedes all.
     async fn scan(
@@ -170,27 +170,32 @@ pub(crate) trait Store: SiteReader {
         after: &Key,
         version: Version,
         limit: usize,
-    ) -> Result<Vec<(Key, Values)>, GossipError>;
+    ) -> Result<Vec<(Key, Values)>, MultisiteError>;
 
     /// Returns the first ids of rows with a state after an id.
-    async fn ids(&mut self, after: Option<RowId>, limit: usize) -> Result<Vec<RowId>, GossipError>;
+    async fn ids(
+        &mut self,
+        after: Option<RowId>,
+        limit: usize,
+    ) -> Result<Vec<RowId>, MultisiteError>;
 
     /// Returns the keys that have no row in their table at a version.
-    async fn missing(&mut self, keys: &[Key], version: Version) -> Result<Vec<Key>, GossipError>;
+    async fn missing(&mut self, keys: &[Key], version: Version)
+    -> Result<Vec<Key>, MultisiteError>;
 
     /// Locks the rows that exist.
-    async fn lock(&mut self, keys: &[Key]) -> Result<(), GossipError>;
+    async fn lock(&mut self, keys: &[Key]) -> Result<(), MultisiteError>;
 
-    /// Changes rows, and locks their keys. Fails with [`GossipError::Conflict`] if a row to insert exists,
+    /// Changes rows, and locks their keys. Fails with [`MultisiteError::Conflict`] if a row to insert exists,
     /// or another one does not.
-    async fn write(&mut self, writes: &[Write]) -> Result<(), GossipError>;
+    async fn write(&mut self, writes: &[Write]) -> Result<(), MultisiteError>;
 
     /// Saves the replicated state, and commits.
     async fn commit(
         &mut self,
         site: &Site,
         rows: &BTreeMap<RowId, RowUpdate>,
-    ) -> Result<(), GossipError>;
+    ) -> Result<(), MultisiteError>;
 
-    async fn rollback(&mut self) -> Result<(), GossipError>;
+    async fn rollback(&mut self) -> Result<(), MultisiteError>;
 }

@@ -15,7 +15,7 @@ use super::pull::Delta;
 use super::row::{Row, RowId};
 use super::store::{Change, Operation, RowUpdate, Site, Store, TransactionStart, Write};
 use super::table::{Key, Tables};
-use crate::GossipError;
+use crate::MultisiteError;
 
 /// Sites in a version vector, including those that have left. Too low: replication stops. Too high:
 /// each round reads a long vector.
@@ -33,7 +33,10 @@ pub(crate) enum Progress {
 }
 
 /// Captures at most `limit` local changes, and continues an import and a sweep by as many rows.
-pub(crate) async fn capture(store: &mut impl Store, limit: usize) -> Result<Progress, GossipError> {
+pub(crate) async fn capture(
+    store: &mut impl Store,
+    limit: usize,
+) -> Result<Progress, MultisiteError> {
     let mut transaction = Transaction::begin(store).await?;
     // Scans read the tables at the cursor, which equal the replicated state only at the end of the log.
     let is_at_end = transaction.capture_records(limit).await?;
@@ -56,7 +59,7 @@ pub(crate) async fn merge(
     store: &mut impl Store,
     delta: &Delta,
     limit: usize,
-) -> Result<Progress, GossipError> {
+) -> Result<Progress, MultisiteError> {
     let mut transaction = Transaction::begin(store).await?;
     transaction.check(delta)?;
     let news = transaction.lock_changed_rows(delta).await?;
@@ -88,7 +91,7 @@ struct Transaction<'s, S> {
 }
 
 impl<'s, S: Store> Transaction<'s, S> {
-    async fn begin(store: &'s mut S) -> Result<Self, GossipError> {
+    async fn begin(store: &'s mut S) -> Result<Self, MultisiteError> {
         let TransactionStart { site, tables, now } = store.begin().await?;
         let saved = site.clone();
         let mut site = site;
@@ -109,7 +112,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Commits, unless only the cursor has moved a little. So an idle site writes nothing.
-    async fn commit(mut self) -> Result<(), GossipError> {
+    async fn commit(mut self) -> Result<(), MultisiteError> {
         self.rows.retain(|_, row| row.before != row.after);
         let skipped = self.site.cursor.0 - self.saved.cursor.0;
         self.saved.cursor = self.site.cursor;
@@ -121,7 +124,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Reads the states that the transaction does not have yet.
-    async fn load(&mut self, ids: impl Iterator<Item = RowId>) -> Result<(), GossipError> {
+    async fn load(&mut self, ids: impl Iterator<Item = RowId>) -> Result<(), MultisiteError> {
         let ids: BTreeSet<_> = ids.filter(|id| !self.rows.contains_key(id)).collect();
         let ids = Vec::from_iter(ids);
         let mut found = self.store.rows(&ids).await?;
@@ -148,7 +151,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Captures the next records. Returns whether the cursor is at the end of the log.
-    async fn capture_records(&mut self, limit: usize) -> Result<bool, GossipError> {
+    async fn capture_records(&mut self, limit: usize) -> Result<bool, MultisiteError> {
         let mut page = self.store.records(self.site.cursor).await?;
         if let Some(first_left) = page.records.get(limit) {
             (page.next, page.is_last) = (first_left.index, false);
@@ -184,7 +187,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Reads the next rows of the tables, for values that no record has written.
-    async fn continue_import(&mut self, limit: usize) -> Result<(), GossipError> {
+    async fn continue_import(&mut self, limit: usize) -> Result<(), MultisiteError> {
         let Some(after) = self.site.import.take() else {
             return Ok(());
         };
@@ -206,7 +209,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Checks the next rows of the replicated state for erasures, which leave no key in the log.
-    async fn continue_sweep(&mut self, limit: usize) -> Result<(), GossipError> {
+    async fn continue_sweep(&mut self, limit: usize) -> Result<(), MultisiteError> {
         if self.site.sweep.is_none() && !std::mem::take(&mut self.site.needs_sweep) {
             return Ok(());
         }
@@ -217,7 +220,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Deletes those of some loaded rows that their table no longer has.
-    async fn capture_erasures(&mut self, ids: &[RowId]) -> Result<(), GossipError> {
+    async fn capture_erasures(&mut self, ids: &[RowId]) -> Result<(), MultisiteError> {
         let keys = self.keys(ids);
         for key in self.store.missing(&keys, self.site.cursor).await? {
             self.apply(RowId::of(&key), self.now, |row, _| row.delete());
@@ -231,29 +234,31 @@ impl<'s, S: Store> Transaction<'s, S> {
         keys.cloned().collect()
     }
 
-    fn check(&self, delta: &Delta) -> Result<(), GossipError> {
+    fn check(&self, delta: &Delta) -> Result<(), MultisiteError> {
         // A tombstone has no key, so it would miss a row that is not imported.
         if self.site.is_importing() {
-            return Err(GossipError::Importing);
+            return Err(MultisiteError::Importing);
         }
         if delta.definitions != self.site.definitions {
-            return Err(GossipError::SchemaMismatch);
+            return Err(MultisiteError::SchemaMismatch);
         }
         let mut rows = delta.rows.iter();
         if !rows.all(|(id, row)| row.is_valid(*id, &self.tables)) {
-            return Err(GossipError::Corrupt("a row does not fit its id or table"));
+            return Err(MultisiteError::Corrupt(
+                "a row does not fit its id or table",
+            ));
         }
         let latest = latest_time(delta).to_wall_clock();
         let lead = latest.saturating_sub(self.now.to_wall_clock());
         if lead > CLOCK_DRIFT_MAX {
-            return Err(GossipError::ClockDrift(lead));
+            return Err(MultisiteError::ClockDrift(lead));
         }
         Ok(())
     }
 
     /// Returns the rows to which a delta adds something, and locks them. Without the locks, a merge would
     /// never win the race for a row that clients write all the time.
-    async fn lock_changed_rows(&mut self, delta: &Delta) -> Result<Vec<RowId>, GossipError> {
+    async fn lock_changed_rows(&mut self, delta: &Delta) -> Result<Vec<RowId>, MultisiteError> {
         self.load(delta.rows.keys().copied()).await?;
         let news = delta.rows.iter().filter(|(id, remote)| {
             let own = &self.rows[id].after;
@@ -293,14 +298,14 @@ impl<'s, S: Store> Transaction<'s, S> {
 
     /// Fails if a client has changed one of the rows since the capture. It can do so until the merge
     /// has written the row, if the row did not exist when the others were locked.
-    async fn check_no_race(&mut self, ids: &[RowId]) -> Result<(), GossipError> {
+    async fn check_no_race(&mut self, ids: &[RowId]) -> Result<(), MultisiteError> {
         let is_merged = |change: &Change| ids.binary_search(&RowId::of(&change.key)).is_ok();
         let mut from = self.site.cursor;
         loop {
             let page = self.store.records(from).await?;
             let mut changes = page.records.iter().map(|record| record.change.as_ref());
             if changes.any(|change| change.is_none_or(is_merged)) {
-                return Err(GossipError::Conflict);
+                return Err(MultisiteError::Conflict);
             }
             if page.is_last {
                 return Ok(());
@@ -310,7 +315,7 @@ impl<'s, S: Store> Transaction<'s, S> {
     }
 
     /// Advances the clock and the version vector past a delta.
-    fn advance(&mut self, delta: &Delta) -> Result<(), GossipError> {
+    fn advance(&mut self, delta: &Delta) -> Result<(), MultisiteError> {
         self.site.clock = self.site.clock.max(latest_time(delta));
         for range in &delta.ranges {
             // A delta that was pulled before a restore may leave a gap.
@@ -319,7 +324,7 @@ impl<'s, S: Store> Transaction<'s, S> {
             }
         }
         if self.site.vector.stamps().len() > SITES_MAX {
-            return Err(GossipError::TooManySites(SITES_MAX));
+            return Err(MultisiteError::TooManySites(SITES_MAX));
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::types::Type;
 
 use super::{Connection, column};
-use crate::GossipError;
+use crate::MultisiteError;
 use crate::protocol::{MergeRule, Table, Tables};
 
 /// Definitions of the replicated tables in the local database.
@@ -96,15 +96,17 @@ impl Layout {
 }
 
 impl Catalog {
-    pub(super) fn layout(&self, table: &str) -> Result<&Layout, GossipError> {
+    pub(super) fn layout(&self, table: &str) -> Result<&Layout, MultisiteError> {
         let layout = self.layouts.get(table);
-        layout.ok_or(GossipError::Corrupt("a row belongs to no replicated table"))
+        layout.ok_or(MultisiteError::Corrupt(
+            "a row belongs to no replicated table",
+        ))
     }
 }
 
 impl Connection {
     /// Returns the definitions. They may be out of date; the next page of records then shows it.
-    pub(super) async fn load_catalog(&mut self) -> Result<Arc<Catalog>, GossipError> {
+    pub(super) async fn load_catalog(&mut self) -> Result<Arc<Catalog>, MultisiteError> {
         let sql =
             "SELECT name, id::oid, counters, columns FROM pyralog_gossip.tables ORDER BY name";
         let rows = self.query(sql, &[]).await?;
@@ -116,7 +118,7 @@ impl Connection {
                 columns: column(row, 3)?,
             })
         });
-        let registered = registered.collect::<Result<Vec<_>, GossipError>>()?;
+        let registered = registered.collect::<Result<Vec<_>, MultisiteError>>()?;
         if let Some(known) = self
             .catalog
             .as_ref()
@@ -142,7 +144,7 @@ impl Connection {
     }
 
     /// Records newly added columns.
-    pub(super) async fn register_columns(&self, catalog: &Catalog) -> Result<(), GossipError> {
+    pub(super) async fn register_columns(&self, catalog: &Catalog) -> Result<(), MultisiteError> {
         for known in &catalog.registered {
             let layout = catalog.layout(&known.name)?;
             let columns = layout
@@ -162,16 +164,23 @@ impl Connection {
         Ok(())
     }
 
-    async fn catalog_version(&self) -> Result<i64, GossipError> {
-        let sql = "SELECT set_config('pyralog.changes_tables', '', false),
-            set_config('pyralog.changes_from', current_version()::text, false)";
-        self.query(sql, &[]).await?;
+    async fn catalog_version(&self) -> Result<i64, MultisiteError> {
+        let version: i64 = column(
+            &self
+                .client
+                .query_typed_one("SELECT current_version()", &[])
+                .await?,
+            0,
+        )?;
+        let settings =
+            format!("SET pyralog.changes_tables = ''; SET pyralog.changes_from = '{version}'");
+        self.client.batch_execute(&settings).await?;
         let sql = "SELECT max(catalog_version) FROM pyralog_changes";
         column(&self.client.query_typed_one(sql, &[]).await?, 0)
     }
 
     /// Returns the id and the qualified name of a table.
-    pub(super) async fn find_table(&self, name: &str) -> Result<(u32, String), GossipError> {
+    pub(super) async fn find_table(&self, name: &str) -> Result<(u32, String), MultisiteError> {
         let sql = "SELECT c.oid, quote_ident(nspname) || '.' || quote_ident(relname)
             FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
             WHERE c.oid = to_regclass($1) AND relkind = 'r'";
@@ -182,7 +191,7 @@ impl Connection {
     }
 
     /// Reads and checks the definition of a table.
-    async fn describe(&self, known: &Registration) -> Result<(Layout, Table), GossipError> {
+    async fn describe(&self, known: &Registration) -> Result<(Layout, Table), MultisiteError> {
         let (id, name) = self.find_table(&known.name).await?;
         if id != known.id {
             let problem = "it was replaced by another table; reinitialize all sites";
@@ -203,7 +212,7 @@ impl Connection {
         Ok((layout, table))
     }
 
-    async fn read_columns(&self, table: u32) -> Result<Vec<Column>, GossipError> {
+    async fn read_columns(&self, table: u32) -> Result<Vec<Column>, MultisiteError> {
         let sql = "SELECT attname::text, format_type(atttypid, atttypmod), attnum, attnotnull,
                 attgenerated <> '' OR attidentity <> '',
                 coalesce(pg_get_expr(adbin, adrelid) LIKE '%nextval(%', false)
@@ -228,7 +237,7 @@ impl Connection {
         &self,
         layout: &mut Layout,
         counters: &[String],
-    ) -> Result<Vec<String>, GossipError> {
+    ) -> Result<Vec<String>, MultisiteError> {
         let sql = "SELECT conname::text, contype::text, coalesce(conkey, '{}'),
                 convalidated AND NOT condeferrable, pg_get_constraintdef(oid)
             FROM pg_constraint WHERE conrelid = $1 OR confrelid = $1
@@ -333,7 +342,7 @@ fn define(layout: &Layout, known: &Registration, checks: Vec<String>) -> Result<
     }
 }
 
-pub(super) fn refuse(table: &str, problem: String) -> GossipError {
+pub(super) fn refuse(table: &str, problem: String) -> MultisiteError {
     let table = table.to_owned();
-    GossipError::Table { table, problem }
+    MultisiteError::Table { table, problem }
 }

@@ -6,12 +6,12 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 
 use super::{Connection, FORMAT, column, decode};
-use crate::GossipError;
+use crate::MultisiteError;
 use crate::protocol::{Digest, Row, RowId, Site, SiteReader, Stamp, Summary, Time};
 
 impl Connection {
     /// Reads the state of the site and the clock of the database. `locking` ends the query.
-    pub(super) async fn read_site(&self, locking: &str) -> Result<(Site, Time), GossipError> {
+    pub(super) async fn read_site(&self, locking: &str) -> Result<(Site, Time), MultisiteError> {
         let sql =
             format!("SELECT format, state, clock_timestamp() FROM pyralog_gossip.site {locking}");
         let missing = [SqlState::UNDEFINED_TABLE, SqlState::INVALID_SCHEMA_NAME];
@@ -19,16 +19,16 @@ impl Connection {
             Err(error) if error.code().is_some_and(|code| missing.contains(code)) => Vec::new(),
             rows => rows?,
         };
-        let row = rows.first().ok_or(GossipError::NotInitialized)?;
+        let row = rows.first().ok_or(MultisiteError::NotInitialized)?;
         if column::<i32>(row, 0)? != FORMAT {
-            return Err(GossipError::Corrupt("it has another format"));
+            return Err(MultisiteError::Corrupt("it has another format"));
         }
         Ok((decode(row, 1)?, time_column(row, 2)?))
     }
 }
 
 impl SiteReader for Connection {
-    async fn site(&mut self) -> Result<Site, GossipError> {
+    async fn site(&mut self) -> Result<Site, MultisiteError> {
         Ok(self.read_site("").await?.0)
     }
 
@@ -37,7 +37,7 @@ impl SiteReader for Connection {
         after: Stamp,
         through: Time,
         limit: usize,
-    ) -> Result<Vec<(Time, RowId)>, GossipError> {
+    ) -> Result<Vec<(Time, RowId)>, MultisiteError> {
         let sql = format!(
             "SELECT time, id FROM pyralog_gossip.changes
              WHERE origin = $1 AND time > $2 AND time <= $3 ORDER BY time, id LIMIT {limit}"
@@ -58,7 +58,7 @@ impl SiteReader for Connection {
         rows.iter().map(entry).collect()
     }
 
-    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, GossipError> {
+    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, MultisiteError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -78,7 +78,7 @@ impl SiteReader for Connection {
         rows.iter().map(entry).collect()
     }
 
-    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, GossipError> {
+    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, MultisiteError> {
         let sql = format!(
             "SELECT get_byte(id, {}), count(*), sum(digest)::text FROM pyralog_gossip.rows
              WHERE id >= $1 AND id <= $2 GROUP BY 1",
@@ -90,7 +90,7 @@ impl SiteReader for Connection {
             let sum = column::<&str>(row, 2)?.parse().ok();
             let (byte, sum) = byte
                 .zip(sum)
-                .ok_or(GossipError::Corrupt("a sum is invalid"))?;
+                .ok_or(MultisiteError::Corrupt("a sum is invalid"))?;
             let rows = column::<i64>(row, 1)?.cast_unsigned();
             Ok((byte, Summary { rows, sum }))
         };
@@ -101,7 +101,7 @@ impl SiteReader for Connection {
         &mut self,
         prefix: &[u8],
         limit: usize,
-    ) -> Result<BTreeMap<RowId, Digest>, GossipError> {
+    ) -> Result<BTreeMap<RowId, Digest>, MultisiteError> {
         let sql = format!(
             "SELECT id, digest FROM pyralog_gossip.rows WHERE id >= $1 AND id <= $2
              ORDER BY id LIMIT {limit}"
@@ -118,7 +118,7 @@ impl Connection {
         &self,
         sql: &str,
         prefix: &[u8],
-    ) -> Result<Vec<tokio_postgres::Row>, GossipError> {
+    ) -> Result<Vec<tokio_postgres::Row>, MultisiteError> {
         let mut last = prefix.to_vec();
         last.resize(size_of::<RowId>(), u8::MAX);
         self.query_batch(sql, &[(&prefix, Type::BYTEA), (&last, Type::BYTEA)])
@@ -127,7 +127,7 @@ impl Connection {
 }
 
 /// Converts a `timestamptz` column.
-pub(super) fn time_column(row: &tokio_postgres::Row, index: usize) -> Result<Time, GossipError> {
+pub(super) fn time_column(row: &tokio_postgres::Row, index: usize) -> Result<Time, MultisiteError> {
     let time = column::<std::time::SystemTime>(row, index)?.duration_since(std::time::UNIX_EPOCH);
     Ok(Time::from_wall_clock(time.unwrap_or_default()))
 }

@@ -5,7 +5,7 @@ use tokio_postgres::types::Type;
 use super::catalog::refuse;
 use super::replica::time_column;
 use super::{Connection, FORMAT, column, encode};
-use crate::GossipError;
+use crate::MultisiteError;
 use crate::protocol::{Site, SiteId, Store as _, Version};
 
 const SCHEMA: &str = "CREATE SCHEMA IF NOT EXISTS pyralog_gossip;
@@ -30,12 +30,12 @@ pub struct TableSpec {
 
 impl Connection {
     /// Creates the site if it does not exist, and adds tables. Changes nothing if it refuses one.
-    pub(crate) async fn set_up(&mut self, tables: &[TableSpec]) -> Result<(), GossipError> {
+    pub(crate) async fn set_up(&mut self, tables: &[TableSpec]) -> Result<(), MultisiteError> {
         let begin = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = public";
         self.client.batch_execute(begin).await?;
         self.client.batch_execute(SCHEMA).await?;
         let site = match self.read_site("FOR UPDATE").await {
-            Err(GossipError::NotInitialized) => self.create_site().await?,
+            Err(MultisiteError::NotInitialized) => self.create_site().await?,
             found => found?.0,
         };
         for table in tables {
@@ -51,8 +51,12 @@ impl Connection {
         Ok(self.client.batch_execute("COMMIT").await?)
     }
 
-    async fn create_site(&self) -> Result<Site, GossipError> {
-        let id = SiteId(getrandom::u64().map_err(GossipError::Random)?.cast_signed());
+    async fn create_site(&self) -> Result<Site, MultisiteError> {
+        let id = SiteId(
+            getrandom::u64()
+                .map_err(MultisiteError::Random)?
+                .cast_signed(),
+        );
         let sql = "SELECT clock_timestamp(), current_version()";
         let row = self.client.query_typed_one(sql, &[]).await?;
         let site = Site::new(id, time_column(&row, 0)?, Version(column(&row, 1)?));
@@ -62,7 +66,7 @@ impl Connection {
         Ok(site)
     }
 
-    async fn register(&self, table: &TableSpec) -> Result<(), GossipError> {
+    async fn register(&self, table: &TableSpec) -> Result<(), MultisiteError> {
         let (id, name) = self.find_table(&table.name).await?;
         if name.starts_with("pyralog_gossip.") {
             return Err(refuse(&name, "it contains replication state".to_owned()));

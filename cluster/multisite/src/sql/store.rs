@@ -13,7 +13,7 @@ use tokio_postgres::types::Type;
 use super::catalog::{Catalog, Layout};
 use super::replica::time_column;
 use super::{BATCH_BYTES_MAX, Connection, column, decode, encode, read_batch};
-use crate::GossipError;
+use crate::MultisiteError;
 use crate::protocol::{
     Change, Key, Operation, Page, ROW_BYTES_MAX, Record, Row, RowId, RowUpdate, Site, Store,
     TransactionStart, Values, Version, Write,
@@ -24,12 +24,12 @@ const ITEMS: &str = "generate_series(0, $2 - 1) AS item (i)";
 
 impl Layout {
     /// Returns the key and the other values of a row, which lacks the columns that are newer.
-    fn split(&self, mut row: Vec<Option<String>>) -> Result<(Key, Values), GossipError> {
+    fn split(&self, mut row: Vec<Option<String>>) -> Result<(Key, Values), MultisiteError> {
         let key = self.key.iter().map(|at| row.get_mut(*at)?.take());
         let key = key.collect::<Option<_>>();
         let key = Key {
             table: self.name.clone(),
-            values: key.ok_or(GossipError::Corrupt("a record has no primary key"))?,
+            values: key.ok_or(MultisiteError::Corrupt("a record has no primary key"))?,
         };
         let values = self.columns.iter().zip(row).enumerate();
         let values = values.filter(|(at, _)| !self.key.contains(at));
@@ -91,7 +91,7 @@ impl Layout {
 
 impl Connection {
     /// Reports whether the replicated state of a site reflects its tables, as of the start of the call.
-    pub(crate) async fn is_captured(&mut self, site: &Site) -> Result<bool, GossipError> {
+    pub(crate) async fn is_captured(&mut self, site: &Site) -> Result<bool, MultisiteError> {
         let tables = Arc::clone(&self.load_catalog().await?.tables);
         if site.is_importing() || site.is_sweeping() || site.definitions != tables.hash() {
             return Ok(false);
@@ -113,7 +113,7 @@ impl Connection {
         sql: &str,
         values: &[Option<&str>],
         count: usize,
-    ) -> Result<Vec<tokio_postgres::Row>, GossipError> {
+    ) -> Result<Vec<tokio_postgres::Row>, MultisiteError> {
         let count = i32::try_from(count).expect("batches are small");
         self.query(sql, &[(&values, Type::TEXT_ARRAY), (&count, Type::INT4)])
             .await
@@ -124,7 +124,7 @@ impl Connection {
         &self,
         keys: &[Key],
         query: impl Fn(&Layout) -> String,
-    ) -> Result<Vec<Key>, GossipError> {
+    ) -> Result<Vec<Key>, MultisiteError> {
         let catalog = self.catalog();
         let mut by_table = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
@@ -144,7 +144,7 @@ impl Connection {
     }
 
     /// Saves states of rows, in statements of a limited size.
-    async fn save_rows(&self, rows: &BTreeMap<RowId, RowUpdate>) -> Result<(), GossipError> {
+    async fn save_rows(&self, rows: &BTreeMap<RowId, RowUpdate>) -> Result<(), MultisiteError> {
         let sql = "INSERT INTO pyralog_gossip.rows SELECT * FROM unnest($1, $2, $3, $4, $5)
             ON CONFLICT (id) DO UPDATE SET digest = excluded.digest,
                 generation = excluded.generation, vector = excluded.vector, content = excluded.content";
@@ -180,7 +180,7 @@ impl Connection {
         &self,
         sql: &str,
         rows: impl Iterator<Item = (&RowId, &Row, &Row)>,
-    ) -> Result<(), GossipError> {
+    ) -> Result<(), MultisiteError> {
         let (mut origins, mut times, mut ids) = (Vec::new(), Vec::new(), Vec::new());
         for (id, with, without) in rows {
             let stamps = with.vector.stamps();
@@ -202,13 +202,13 @@ impl Connection {
     }
 }
 
-fn encode_content(row: &Row) -> Result<Option<Vec<u8>>, GossipError> {
+fn encode_content(row: &Row) -> Result<Option<Vec<u8>>, MultisiteError> {
     let Some(content) = &row.content else {
         return Ok(None);
     };
     let bytes = encode(content);
     if bytes.len() > ROW_BYTES_MAX {
-        return Err(GossipError::RowTooLarge {
+        return Err(MultisiteError::RowTooLarge {
             table: content.key.table.clone(),
             key: content.key.values.join(", "),
         });
@@ -217,7 +217,7 @@ fn encode_content(row: &Row) -> Result<Option<Vec<u8>>, GossipError> {
 }
 
 impl Store for Connection {
-    async fn begin(&mut self) -> Result<TransactionStart, GossipError> {
+    async fn begin(&mut self) -> Result<TransactionStart, MultisiteError> {
         self.client
             .batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED")
             .await?;
@@ -228,7 +228,7 @@ impl Store for Connection {
         Ok(TransactionStart { site, tables, now })
     }
 
-    async fn records(&mut self, from: Version) -> Result<Page, GossipError> {
+    async fn records(&mut self, from: Version) -> Result<Page, MultisiteError> {
         let catalog = self.catalog();
         let ids = catalog.layouts.values().map(|layout| layout.id.to_string());
         let (ids, from) = (ids.collect::<Vec<_>>().join(","), from.0);
@@ -240,7 +240,7 @@ impl Store for Connection {
         let mut records = Vec::new();
         for row in &self.query(sql, &[]).await? {
             if column::<i64>(row, 5)? != catalog.version {
-                return Err(GossipError::Conflict);
+                return Err(MultisiteError::Conflict);
             }
             let index = Version(column(row, 0)?);
             let operation = match column(row, 1)? {
@@ -265,7 +265,7 @@ impl Store for Connection {
             };
             let id: u32 = column(row, 2)?;
             let layout = catalog.layouts.values().find(|layout| layout.id == id);
-            let layout = layout.ok_or(GossipError::Corrupt("a record has an unknown table"))?;
+            let layout = layout.ok_or(MultisiteError::Corrupt("a record has an unknown table"))?;
             let (key, values) = layout.split(column(row, 4)?)?;
             let time = time_column(row, 3)?;
             let change = Some(Change {
@@ -276,7 +276,7 @@ impl Store for Connection {
             });
             records.push(Record { index, change });
         }
-        Err(GossipError::Corrupt("a page of records has no end"))
+        Err(MultisiteError::Corrupt("a page of records has no end"))
     }
 
     async fn scan(
@@ -284,7 +284,7 @@ impl Store for Connection {
         after: &Key,
         version: Version,
         limit: usize,
-    ) -> Result<Vec<(Key, Values)>, GossipError> {
+    ) -> Result<Vec<(Key, Values)>, MultisiteError> {
         let catalog = self.catalog();
         let layout = catalog.layout(&after.table)?;
         let names = layout.key.iter().map(|at| layout.columns[*at].quoted());
@@ -323,7 +323,11 @@ impl Store for Connection {
         rows.into_iter().map(|row| layout.split(row)).collect()
     }
 
-    async fn ids(&mut self, after: Option<RowId>, limit: usize) -> Result<Vec<RowId>, GossipError> {
+    async fn ids(
+        &mut self,
+        after: Option<RowId>,
+        limit: usize,
+    ) -> Result<Vec<RowId>, MultisiteError> {
         let sql =
             format!("SELECT id FROM pyralog_gossip.rows WHERE id > $1 ORDER BY id LIMIT {limit}");
         let after = after.map_or_else(Vec::new, |id| id.0.to_vec());
@@ -331,7 +335,11 @@ impl Store for Connection {
         rows.iter().map(|row| decode(row, 0)).collect()
     }
 
-    async fn missing(&mut self, keys: &[Key], version: Version) -> Result<Vec<Key>, GossipError> {
+    async fn missing(
+        &mut self,
+        keys: &[Key],
+        version: Version,
+    ) -> Result<Vec<Key>, MultisiteError> {
         let query = |layout: &Layout| {
             let (table, condition) = (&layout.name, layout.has_key_of_item(&layout.key));
             format!(
@@ -343,7 +351,7 @@ impl Store for Connection {
         self.select_keys(keys, query).await
     }
 
-    async fn lock(&mut self, keys: &[Key]) -> Result<(), GossipError> {
+    async fn lock(&mut self, keys: &[Key]) -> Result<(), MultisiteError> {
         let query = |layout: &Layout| {
             let (table, condition) = (&layout.name, layout.has_key_of_item(&layout.key));
             format!("SELECT item.i FROM {ITEMS} JOIN {table} AS t ON {condition} FOR UPDATE OF t")
@@ -351,7 +359,7 @@ impl Store for Connection {
         self.select_keys(keys, query).await.map(drop)
     }
 
-    async fn write(&mut self, writes: &[Write]) -> Result<(), GossipError> {
+    async fn write(&mut self, writes: &[Write]) -> Result<(), MultisiteError> {
         let catalog = self.catalog();
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for write in writes {
@@ -372,7 +380,7 @@ impl Store for Connection {
                 );
             }
             if self.query_items(&sql, &values, writes.len()).await?.len() != writes.len() {
-                return Err(GossipError::Conflict);
+                return Err(MultisiteError::Conflict);
             }
         }
         Ok(())
@@ -382,7 +390,7 @@ impl Store for Connection {
         &mut self,
         site: &Site,
         rows: &BTreeMap<RowId, RowUpdate>,
-    ) -> Result<(), GossipError> {
+    ) -> Result<(), MultisiteError> {
         self.save_rows(rows).await?;
         let sql = "DELETE FROM pyralog_gossip.changes AS c USING unnest($1, $2, $3) AS old (origin, time, id)
             WHERE c.origin = old.origin AND c.time = old.time AND c.id = old.id";
@@ -397,7 +405,7 @@ impl Store for Connection {
         Ok(self.client.batch_execute("COMMIT").await?)
     }
 
-    async fn rollback(&mut self) -> Result<(), GossipError> {
+    async fn rollback(&mut self) -> Result<(), MultisiteError> {
         Ok(self.client.batch_execute("ROLLBACK").await?)
     }
 }

@@ -14,10 +14,10 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::client::TlsStream;
 
-use super::frame::{FrameReader, write_frame};
-use super::tls::{Tls, peer_key, server_name};
 use crate::message::Response;
 use crate::transport::{CallError, Peer};
+use pyralog_members::frame::{FrameReader, write_frame};
+use pyralog_members::tls::{Tls, peer_key, server_name};
 
 /// Time to establish a connection. Too low: distant members are unreachable. Too high: requests wait
 /// long for a member that is down.

@@ -19,10 +19,10 @@ use tokio::time::{sleep, timeout};
 
 use super::TcpNetwork;
 use super::connection::configure;
-use super::frame::{FrameReader, write_frame};
-use super::tls::peer_key;
 use crate::host::RaftHost;
 use crate::message::{MESSAGE_BYTES_MAX, Message, Response, SERVICE_BYTES_MAX};
+use pyralog_members::frame::{FrameReader, write_frame};
+use pyralog_members::tls::peer_key;
 
 /// Maximum number of connections. Too low: large clusters fail. Too high: they take more memory.
 const CONNECTION_COUNT_MAX: usize = 512;

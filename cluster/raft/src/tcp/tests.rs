@@ -10,7 +10,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::frame::{FrameReader, write_frame};
 use super::*;
 use crate::error::MembershipError;
 use crate::group::{ElectionTiming, Group, Role};
@@ -19,6 +18,7 @@ use crate::log::LogStore;
 use crate::message::Request;
 use crate::simulation::machine::ListMachine;
 use crate::types::{GroupId, LogId};
+use pyralog_members::frame::{FrameReader, write_frame};
 
 const GROUP: GroupId = GroupId::new(1);
 const MEMBERS: [u8; 3] = [1, 2, 3];

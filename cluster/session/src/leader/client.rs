@@ -17,7 +17,8 @@ use super::message::{LockRequest, LockResult, Operation, Output, PeerNotificatio
 use super::service::canceled;
 use super::{CallError, Epoch, Gateway, Unavailable};
 use crate::commands::serialization_failure;
-use crate::database::{Database, Topology, read_error};
+use crate::database::{Database, read_error};
+use crate::kind::Topology;
 use crate::locks::{LockError, LockOwner, LockPosition, LockScope};
 
 /// Number of epochs in which a request is tried. Too low: statements fail during an election. Too high: they

@@ -105,7 +105,7 @@ impl LeaderService {
                 timeout_ms,
             } => {
                 let timeout = timeout_ms.map(Duration::from_millis);
-                let locked = self.lock((owner, scope), &locks, timeout).await;
+                let locked = self.lock(owner, scope, &locks, timeout).await;
                 return Ok(self.report_locks(owner, locked.err()));
             }
             Operation::Unlock(key, strength) => {
@@ -163,7 +163,8 @@ impl LeaderService {
     /// Takes locks in their order. Returns the index of the first one that fails.
     async fn lock(
         &self,
-        (owner, scope): (LockOwner, LockScope),
+        owner: LockOwner,
+        scope: LockScope,
         locks: &[LockRequest],
         wait_max: Option<Duration>,
     ) -> Result<(), (usize, LockError)> {
@@ -184,9 +185,7 @@ impl LeaderService {
                     sleep_until(from).await;
                 }
                 let target = lock.target.clone();
-                let locked = self
-                    .locks
-                    .lock((owner, scope), target, lock.mode, lock.wait);
+                let locked = self.locks.lock(owner, scope, target, lock.mode, lock.wait);
                 match wait_max {
                     Some(limit) => timeout(limit, locked)
                         .await

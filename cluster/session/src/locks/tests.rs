@@ -29,7 +29,7 @@ async fn try_lock(
 ) -> Result<(), LockError> {
     let owner = LockOwner::of_session(0, owner);
     table
-        .lock((owner, TRANSACTION), row(target), strength, LockWait::Fail)
+        .lock(owner, TRANSACTION, row(target), strength, LockWait::Fail)
         .await
 }
 
@@ -40,7 +40,8 @@ async fn session_takes_advisory_locks_several_times() {
     let target = LockTarget::Advisory(number);
     for scope in [LockScope::Session, LockScope::Session, TRANSACTION] {
         let locked = table.lock(
-            (owner, scope),
+            owner,
+            scope,
             target.clone(),
             LockStrength::Update,
             LockWait::Wait,
@@ -50,11 +51,23 @@ async fn session_takes_advisory_locks_several_times() {
     let exclusive = LockStrength::Update;
     assert!(table.unlock(owner, number, exclusive) && table.unlock(owner, number, exclusive));
     assert!(!table.unlock(owner, number, exclusive));
-    let other = (LockOwner::of_session(0, 2), TRANSACTION);
-    let refused = table.lock(other, target.clone(), LockStrength::Update, LockWait::Fail);
+    let other = LockOwner::of_session(0, 2);
+    let refused = table.lock(
+        other,
+        TRANSACTION,
+        target.clone(),
+        LockStrength::Update,
+        LockWait::Fail,
+    );
     assert_eq!(refused.await, Err(LockError::NotAvailable));
     table.end_transaction(owner);
-    let taken = table.lock(other, target, LockStrength::Update, LockWait::Fail);
+    let taken = table.lock(
+        other,
+        TRANSACTION,
+        target,
+        LockStrength::Update,
+        LockWait::Fail,
+    );
     taken.await.unwrap();
 }
 
@@ -109,8 +122,8 @@ async fn key_checks_wait_for_changes_only() {
         purpose,
     };
     let lock = |owner, purpose| {
-        let owner = (LockOwner::of_session(0, owner), TRANSACTION);
-        table.lock(owner, row(0), mode(purpose), LockWait::Fail)
+        let owner = LockOwner::of_session(0, owner);
+        table.lock(owner, TRANSACTION, row(0), mode(purpose), LockWait::Fail)
     };
     lock(1, LockPurpose::Protect).await.unwrap();
     lock(2, LockPurpose::Await).await.unwrap();
@@ -134,7 +147,7 @@ async fn requests_are_granted_in_order() {
         tokio::spawn(async move {
             let owner_id = LockOwner::of_session(0, owner);
             let locked = table
-                .lock((owner_id, TRANSACTION), row(0), strength, LockWait::Wait)
+                .lock(owner_id, TRANSACTION, row(0), strength, LockWait::Wait)
                 .await;
             locked.unwrap();
             sender.send(owner).await.unwrap();
@@ -155,8 +168,8 @@ async fn only_requests_for_rows_overtake_waiting_ones() {
     let tables = LockTarget::Table(Arc::new([0]));
     for (target, is_overtaking) in [(row(0), true), (tables, false)] {
         let lock = |owner, strength, wait| {
-            let owner = (LockOwner::of_session(0, owner), TRANSACTION);
-            table.lock(owner, target.clone(), strength, wait)
+            let owner = LockOwner::of_session(0, owner);
+            table.lock(owner, TRANSACTION, target.clone(), strength, wait)
         };
         let shared = LockStrength::KeyShare;
         lock(1, shared, LockWait::Wait).await.unwrap();
@@ -179,7 +192,8 @@ async fn abandoned_request_does_not_block_others() {
     let table = LockTable::default();
     try_lock(&table, 0, 0, LockStrength::Share).await.unwrap();
     let request = table.lock(
-        (LockOwner::of_session(0, 1), TRANSACTION),
+        LockOwner::of_session(0, 1),
+        TRANSACTION,
         row(0),
         LockStrength::Update,
         LockWait::Wait,
@@ -205,12 +219,7 @@ async fn random_transactions_exclude_each_other_and_all_end() {
                     let strength = ALL[rng.next_u32() as usize % 4];
                     let target = row((rng.next_u32() % 8) as u8);
                     let locked = table
-                        .lock(
-                            (owner, TRANSACTION),
-                            target.clone(),
-                            strength,
-                            LockWait::Wait,
-                        )
+                        .lock(owner, TRANSACTION, target.clone(), strength, LockWait::Wait)
                         .await;
                     if locked.is_err() {
                         deadlocks += 1;

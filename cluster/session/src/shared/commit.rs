@@ -20,7 +20,7 @@ use pyralog_types::storage::Storage;
 use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 
-use super::{SharedChain, SharedParts, StateRows, Submitted, node_account};
+use super::{Shared, SharedChain, StateRows, Submitted, node_account};
 use crate::commands::serialization_failure;
 use crate::cursor::Cursor;
 use crate::database::{Snapshot, now};
@@ -111,7 +111,8 @@ pub(super) fn no_key() -> SqlError {
 /// Executes a command on the latest state, as the first one of the next block. Returns the compute to pay for.
 fn dry_run(
     chain: &dyn SharedChain,
-    (database, sender): (&DatabaseName, Address),
+    database: &DatabaseName,
+    sender: Address,
     command: &[u8],
     cache: &Mutex<CatalogCache>,
 ) -> Result<Compute, SqlError> {
@@ -146,10 +147,11 @@ pub(super) async fn send(
     chain: &dyn SharedChain,
     database: &DatabaseName,
     command: &SharedCommand,
-    (cache, interrupt): (&Mutex<CatalogCache>, &Interrupt),
+    cache: &Mutex<CatalogCache>,
+    interrupt: &Interrupt,
 ) -> Result<(), SqlError> {
     let (command, sender) = (command.encode(), node_account(chain).ok_or_else(no_key)?);
-    let compute = dry_run(chain, (database, sender), &command, cache).map_err(|error| {
+    let compute = dry_run(chain, database, sender, &command, cache).map_err(|error| {
         match error.state() {
             // The statements have checked both against older rows.
             SqlState::UNIQUE_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION => {
@@ -172,7 +174,7 @@ pub(super) async fn send(
     }
 }
 
-impl SharedParts {
+impl Shared {
     /// Like [`send`], for a session that acts as an account.
     pub(super) async fn send(
         &self,
@@ -185,13 +187,7 @@ impl SharedParts {
             return Err(SqlError::new(SqlState::READ_ONLY_TRANSACTION, message)
                 .with_hint("Use `pyralog tx sql`."));
         }
-        send(
-            &*self.chain,
-            &self.name,
-            command,
-            (&self.catalogs, interrupt),
-        )
-        .await
+        send(&*self.chain, &self.name, command, &self.catalogs, interrupt).await
     }
 }
 
@@ -221,7 +217,7 @@ impl ClientSession {
         }
         let state = &latest.rows.shared().expect("the database is shared").state;
         let (version, reads) = (latest.catalog.version, reads.into_iter().collect());
-        self.run(&catalog, &latest.rows, |environment, _| {
+        self.with_environment(&catalog, &latest.rows, |environment, _| {
             build_commit(&writes, version, reads, environment, state)
         })
     }
@@ -230,7 +226,11 @@ impl ClientSession {
     pub(crate) async fn commit_shared(&mut self) -> Result<(), pyralog_pgwire::SqlError> {
         let command = self.build_shared_command()?;
         let client = &self.client;
-        let shared = client.database.shared().expect("the database is shared");
+        let shared = client
+            .database
+            .kind()
+            .as_shared()
+            .expect("the database is shared");
         Ok(shared
             .send(&command, client.account, &client.interrupt)
             .await?)
@@ -242,12 +242,14 @@ impl ClientSession {
         let shared = self
             .client
             .database
-            .shared()
+            .kind()
+            .as_shared()
             .expect("the database is shared");
         let sender = self.client.account.ok_or_else(no_key)?;
         let compute = dry_run(
             &*shared.chain,
-            (&shared.name, sender),
+            &shared.name,
+            sender,
             &command,
             &shared.catalogs,
         )?;
@@ -263,7 +265,7 @@ impl ClientSession {
         let event_count = self.events.len();
         let mut attempt_count = 1;
         loop {
-            let execution = self.execute_bound(statement, parameters.clone()).await?;
+            let execution = self.dispatch(statement, parameters.clone()).await?;
             match self.commit().await {
                 Err(error)
                     if error.code() == SqlState::SERIALIZATION_FAILURE.code()
@@ -322,7 +324,8 @@ impl ClientSession {
             chain,
             &name,
             &command,
-            (&Mutex::default(), &self.client.interrupt),
+            &Mutex::default(),
+            &self.client.interrupt,
         )
         .await?)
     }

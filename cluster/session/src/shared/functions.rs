@@ -11,7 +11,7 @@ use pyralog_sql::shared::{
 use pyralog_sql::{Environment, Session as _, SqlType, SystemRelation, VirtualRelation};
 use pyralog_types::{Datum, SqlError, SqlState, Text};
 
-use super::SharedParts;
+use super::Shared;
 use super::commit::no_key;
 use crate::commands::serialization_failure;
 use crate::context::{Context, void};
@@ -74,8 +74,8 @@ fn member_row(member: &MemberInfo) -> Vec<Datum> {
 }
 
 impl Context<'_> {
-    fn shared(&self, function: &str) -> Result<&SharedParts, SqlError> {
-        let shared = self.client.database.shared();
+    fn shared(&self, function: &str) -> Result<&Shared, SqlError> {
+        let shared = self.client.database.kind().as_shared();
         shared.ok_or_else(|| {
             SqlError::unsupported(format!("{function} outside of a shared database"))
         })

@@ -1,5 +1,6 @@
 //! Chain that makes a block of each command at once, and the nodes of its members.
 
+use pyralog_session::Services;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -50,11 +51,13 @@ pub(crate) async fn start_members(dir: &Path, count: u8) -> Vec<Server> {
     });
     let mut servers = Vec::new();
     for number in 0..usize::from(count) {
-        let mut server = Server::start(&dir.join(format!("m{number}"))).await;
-        server.database.set_chain(Arc::new(Member {
-            chain: Arc::clone(&chain),
-            number,
-        }));
+        let chain = Arc::clone(&chain);
+        let services = Services {
+            chain: Some(Arc::new(Member { chain, number })),
+            ..Services::default()
+        };
+        let mut server =
+            Server::start_with_services(&dir.join(format!("m{number}")), services).await;
         if number == 0 {
             rows(
                 &server.connect().await,

@@ -1,5 +1,6 @@
 //! External tables: reads by key and range, at earlier heights, and refused changes.
 
+use pyralog_session::Services;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -69,7 +70,11 @@ impl ExternalTables for Items {
         &self.0
     }
 
-    fn rows(&self, height: Option<u64>) -> Result<Arc<dyn ExternalRows>, StorageError> {
+    fn rows(
+        &self,
+        _: &pyralog_pyramid::PartitionSnapshot,
+        height: Option<u64>,
+    ) -> Result<Arc<dyn ExternalRows>, StorageError> {
         Ok(Arc::new(ItemRows {
             table: self.0.tables[0].clone(),
             latest: height.unwrap_or_else(|| self.1.load(Ordering::Relaxed)),
@@ -124,14 +129,18 @@ impl ExternalRows for ItemRows {
     }
 }
 
+async fn start_with_tables(dir: &std::path::Path, tables: impl ExternalTables + 'static) -> Server {
+    let services = Services {
+        external_tables: Some(Arc::new(tables)),
+        ..Services::default()
+    };
+    Server::start_with_services(dir, services).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn external_tables_are_read_like_others() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
-    server
-        .database
-        .set_external_tables(Arc::new(items()))
-        .unwrap();
+    let server = start_with_tables(dir.path(), items()).await;
     let client = server.connect().await;
     let setup = "CREATE TABLE notes (item bigint PRIMARY KEY, note text);
         INSERT INTO notes VALUES (7, 'seven'), (3000, 'missing');
@@ -192,11 +201,7 @@ async fn external_tables_are_read_like_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn external_tables_cannot_be_changed() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
-    server
-        .database
-        .set_external_tables(Arc::new(items()))
-        .unwrap();
+    let server = start_with_tables(dir.path(), items()).await;
     let client = server.connect().await;
     rows(&client, "CREATE TABLE own (id bigint PRIMARY KEY)")
         .await
@@ -237,13 +242,9 @@ async fn external_tables_cannot_be_changed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn transaction_reads_external_tables_at_one_height() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
     let items = items();
     let latest = Arc::clone(&items.1);
-    server
-        .database
-        .set_external_tables(Arc::new(items))
-        .unwrap();
+    let server = start_with_tables(dir.path(), items).await;
     let client = server.connect().await;
     let count = "SELECT count(*) FROM demo.items";
     for (isolation, later) in [("REPEATABLE READ", "2000"), ("READ COMMITTED", "2005")] {
@@ -266,10 +267,13 @@ async fn schema_of_the_database_keeps_its_name() {
     let client = server.connect().await;
     let own = "CREATE SCHEMA demo; CREATE TABLE demo.own (id int)";
     rows(&client, own).await.unwrap();
-    let added = server.database.set_external_tables(Arc::new(items()));
-    assert_eq!(
-        added.unwrap_err().message(),
-        "schema \"demo\" already exists"
+    server.stop().await;
+    let server = start_with_tables(dir.path(), items()).await;
+    let client = server.connect().await;
+    assert!(
+        rows(&client, "SELECT count(*) FROM demo.items")
+            .await
+            .is_err()
     );
     let count = rows(&client, "SELECT count(*) FROM demo.own").await;
     assert_eq!(count.unwrap(), "0");

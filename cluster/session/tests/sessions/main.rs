@@ -26,8 +26,7 @@ use std::path::Path;
 
 use pyralog_kv::Options;
 use pyralog_pgwire::{Authentication, Settings, serve};
-use pyralog_session::{Database, Users};
-use pyralog_sql::catalog::Name;
+use pyralog_session::{Database, Services};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -49,9 +48,16 @@ impl Server {
         Self::start_with(dir, Authentication::Trust).await
     }
 
+    async fn start_with_services(dir: &Path, services: Services) -> Self {
+        Self::open(dir, Authentication::Trust, services).await
+    }
+
     async fn start_with(dir: &Path, authentication: Authentication) -> Self {
-        let name = Name::new("pyralog").unwrap();
-        let database = Database::open(dir, name, Users::new(), Options::default()).unwrap();
+        Self::open(dir, authentication, Services::default()).await
+    }
+
+    async fn open(dir: &Path, authentication: Authentication, services: Services) -> Self {
+        let database = Database::open(dir, Options::default(), services).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = oneshot::channel();

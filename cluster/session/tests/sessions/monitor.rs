@@ -1,5 +1,6 @@
 //! Reports for metrics, and the current use.
 
+use pyralog_session::Services;
 use std::sync::{Arc, Mutex};
 
 use pyralog_session::{Observer, StatementReport};
@@ -42,9 +43,12 @@ impl Recorder {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_statement_is_reported_once_with_its_outcome() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
     let recorder = Arc::new(Recorder::default());
-    server.database.observe(recorder.clone());
+    let services = Services {
+        observer: Some(recorder.clone()),
+        ..Services::default()
+    };
+    let server = Server::start_with_services(dir.path(), services).await;
     let client = server.connect().await;
 
     rows(&client, "CREATE TABLE t (a int PRIMARY KEY)")
@@ -93,9 +97,12 @@ async fn each_statement_is_reported_once_with_its_outcome() {
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_commits_are_reported_as_serialization_failures() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
     let recorder = Arc::new(Recorder::default());
-    server.database.observe(recorder.clone());
+    let services = Services {
+        observer: Some(recorder.clone()),
+        ..Services::default()
+    };
+    let server = Server::start_with_services(dir.path(), services).await;
     let (one, two) = (server.connect().await, server.connect().await);
     rows(&one, "CREATE TABLE t (a int); INSERT INTO t VALUES (1)")
         .await

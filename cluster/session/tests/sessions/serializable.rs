@@ -11,7 +11,7 @@ const TABLE: &str = "CREATE TABLE doctors (id int PRIMARY KEY, ward int, is_on_c
 /// Runs two transactions at the same time: both read, then both write, then both commit. Returns the
 /// SQLSTATE of the second commit, or `None` if it succeeds.
 async fn overlap(
-    (first, second): (&Client, &Client),
+    [first, second]: [&Client; 2],
     level: &str,
     reads: [&str; 2],
     writes: [&str; 2],
@@ -35,7 +35,7 @@ async fn write_skew_is_prevented() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path()).await;
     let (first, second) = (server.connect().await, server.connect().await);
-    let clients = (&first, &second);
+    let clients = [&first, &second];
     rows(&first, TABLE).await.unwrap();
     let conflict = Some("40001".to_owned());
     let all = "SELECT count(*) FROM doctors WHERE is_on_call";
@@ -101,7 +101,7 @@ async fn transactions_on_different_rows_commit() {
         let writes =
             writes.map(|rows| format!("UPDATE doctors SET is_on_call = false WHERE {rows}"));
         let (reads, writes) = ([&*reads[0], &*reads[1]], [&*writes[0], &*writes[1]]);
-        let outcome = overlap((&first, &second), "SERIALIZABLE", reads, writes).await;
+        let outcome = overlap([&first, &second], "SERIALIZABLE", reads, writes).await;
         assert_eq!(outcome, None, "{reads:?}");
     }
     server.stop().await;

@@ -218,7 +218,7 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                         peer: to,
                         from,
                         content: Content::Headers,
-                    })
+                    });
                 }
                 DriverCommand::BuildUnsealed { draft, evidence } => {
                     self.submit_work(ExecutionTask::BuildUnsealed { draft, evidence })

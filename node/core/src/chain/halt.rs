@@ -8,7 +8,7 @@ use pyralog_kv::{ReadError, StoreStopped};
 use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_store::{CommitError, PruneError};
 
-use crate::exit::Exit;
+use pyralog_io::exit::Exit;
 
 /// Fatal error that stops the node. The operator must act.
 #[derive(Debug, thiserror::Error)]

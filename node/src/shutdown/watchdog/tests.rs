@@ -43,7 +43,7 @@ fn node_with_a_blocked_runtime_is_ended() {
         // Blocks the only thread until the watchdog has reported the end.
         ended.recv().unwrap()
     });
-    let exit = Exit::Clean;
+    let exit = Exit::Ok;
     assert_eq!(late, ForcedExit::Timeout { exit });
     assert_eq!(late.message_and_exit_code().1, Exit::Runtime);
 }
@@ -60,10 +60,10 @@ fn node_that_hangs_after_a_fatal_error_is_ended() {
 #[test]
 fn first_error_during_shutdown_sets_the_exit_code() {
     let (mut watch, signals, ended) = watch(NEVER);
-    watch.on_halt(Exit::Clean);
+    watch.on_halt(Exit::Ok);
     watch.on_halt(Exit::Invariant);
     watch.on_halt(Exit::Io);
-    watch.on_halt(Exit::Clean);
+    watch.on_halt(Exit::Ok);
     signals.blocking_send("SIGINT").unwrap();
     let (signal, exit) = ("SIGINT", Exit::Invariant);
     assert_eq!(
@@ -85,7 +85,7 @@ fn second_signal_ends_the_node_at_once_with_the_same_exit_code() {
     let (_second, signals, ended) = watch(NEVER);
     signals.blocking_send("SIGINT").unwrap();
     signals.blocking_send("SIGTERM").unwrap();
-    let (signal, exit) = ("SIGTERM", Exit::Clean);
+    let (signal, exit) = ("SIGTERM", Exit::Ok);
     assert_eq!(
         ended.recv().unwrap(),
         ForcedExit::SecondSignal { signal, exit }
@@ -123,7 +123,7 @@ fn process_with_a_hanging_exit_is_killed() {
     const ENDS: &str = "PYRALOG_TEST_ENDS";
     if std::env::var_os(ENDS).is_some() {
         make_exit_hang();
-        force_exit(ForcedExit::Timeout { exit: Exit::Clean });
+        force_exit(ForcedExit::Timeout { exit: Exit::Ok });
     }
     let this = "shutdown::watchdog::tests::process_with_a_hanging_exit_is_killed";
     let mut process = Command::new(std::env::current_exe().unwrap())

@@ -8,10 +8,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use pyralog_kit::proxy::Proxies;
-use pyralog_server::{JoinToken, MemberDir};
+use pyralog_members::{JoinToken, MemberDir};
 use tokio::runtime::Runtime;
 
-use crate::shell::{Shell, lock_process_spawn};
+use crate::shell::{Shell, database_args, lock_process_spawn, words};
 
 /// Time until the cluster answers after a failure. The clients themselves wait for ten seconds.
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
@@ -20,6 +20,8 @@ pub(crate) struct Cluster {
     shell: Shell,
     /// Ports for clients.
     pub(crate) ports: Vec<u16>,
+    /// Further arguments of each member, from its next start.
+    pub(crate) settings: Vec<String>,
     members: Vec<Option<Child>>,
     network: Option<ProxiedNetwork>,
 }
@@ -112,6 +114,7 @@ impl Cluster {
             shell,
             ports: addresses.iter().step_by(2).map(SocketAddr::port).collect(),
             network,
+            settings: Vec::new(),
             members: (0..count).map(|_| None).collect(),
         };
         for member in 0..count {
@@ -125,7 +128,11 @@ impl Cluster {
     }
 
     fn command(&self, member: usize) -> Command {
-        self.shell.command(&["db", "serve", &Self::dir(member)])
+        let settings = self.settings.get(member).map_or("", String::as_str);
+        self.shell.program(
+            "pyralog-node",
+            &words(&format!("{} {settings}", database_args(&Self::dir(member)))),
+        )
     }
 
     pub(crate) fn start_member(&mut self, member: usize) {
@@ -133,7 +140,7 @@ impl Cluster {
         let _starting = lock_process_spawn();
         let mut command = self.command(member);
         if let Some(network) = &self.network {
-            command.arg(format!("--peer-listen={}", network.targets[member]));
+            command.arg(format!("--set=cluster.listen={}", network.targets[member]));
         }
         let child = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         if let Some(network) = &self.network {
@@ -388,7 +395,7 @@ fn cluster_goes_on_without_its_leader() {
     }
     for member in [killed, other, next] {
         let dir = Cluster::dir(member);
-        let run = cluster.shell.run(&["db", "verify", &dir]);
+        let run = cluster.shell.run_node(&format!("data verify {dir}"));
         assert_eq!(run.code, 0, "{run:?}");
     }
 }
@@ -414,17 +421,17 @@ fn member_without_a_quorum_refuses_clients() {
     // The copy of a member is a database of its own.
     cluster.kill(others[0]);
     let dir = Cluster::dir(others[0]);
-    let copied = cluster.shell.run(&["db", "backup", &dir, "copy"]);
+    let copied = cluster.shell.run_node(&format!("data backup {dir} copy"));
     assert_eq!(copied.code, 0, "{copied:?}");
-    let run = cluster
+    let address = unused_addresses(1)[0];
+    let copy = format!("{} --set database.listen={address}", database_args("copy"));
+    let copy = cluster.shell.start_node("copy.log", &copy);
+    run_sql(&cluster.shell, address.port(), "INSERT INTO t VALUES (2)");
+    drop(copy);
+    cluster
         .shell
-        .run(&["sql", "copy", "--csv", "-c", "INSERT INTO t VALUES (2)"]);
-    assert_eq!(run.code, 0, "{run:?}");
-    let run = cluster.shell.run(&["sql", &dir, "-c", "SELECT 1"]);
-    assert!(
-        run.stderr.contains("belongs to a member of a cluster"),
-        "{run:?}"
-    );
+        .run_node(&format!("data restore copy {dir}"))
+        .assert_error(1, "belongs to a member of a cluster");
 }
 
 #[test]
@@ -433,7 +440,7 @@ fn member_without_its_data_does_not_start() {
     cluster.sql(0, "SELECT 1");
     cluster.kill(0);
     fs::remove_dir_all(cluster.shell.path(&Cluster::dir(0)).join("rows")).unwrap();
-    let run = cluster.shell.run(&["db", "serve", &Cluster::dir(0)]);
+    let run = cluster.shell.run_node(&database_args(&Cluster::dir(0)));
     assert_eq!(run.code, 74, "{run:?}");
     assert!(run.stderr.contains("has lost its data"), "{run:?}");
 }
@@ -453,7 +460,7 @@ fn member_does_not_start_from_a_copy_of_its_unused_directory() {
         fs::remove_dir_all(dir.join(data)).unwrap();
     }
     fs::write(dir.join("unused"), "").unwrap();
-    let run = cluster.shell.run(&["db", "serve", &Cluster::dir(2)]);
+    let run = cluster.shell.run_node(&database_args(&Cluster::dir(2)));
     assert!(run.stderr.contains("has lost its data"), "{run:?}");
 }
 
@@ -505,8 +512,10 @@ fn erased_rows_leave_the_files_of_all_members() {
     let dir = MemberDir::find(&cluster.shell.path(&Cluster::dir(away)));
     let address = dir.unwrap().unwrap().member().peer_address.clone();
     let joined = token.join_obelisk(&address, "127.0.0.1:7070".to_owned());
-    assert_eq!(Runtime::new().unwrap().block_on(joined).unwrap().get(), 512);
+    assert_eq!(Runtime::new().unwrap().block_on(joined).unwrap(), 512);
     cluster.kill(away);
-    let run = cluster.shell.run(&["db", "verify", &Cluster::dir(away)]);
+    let run = cluster
+        .shell
+        .run_node(&format!("data verify {}", Cluster::dir(away)));
     assert_eq!(run.code, 0, "{run:?}");
 }

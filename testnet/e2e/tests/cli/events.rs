@@ -55,7 +55,7 @@ impl EventNode {
 
     fn run_events(&self, line: &str) -> Run {
         let args: Vec<&str> = line.split(' ').collect();
-        Shell::new().run(&[&["events", "--node", &self.url][..], &args].concat())
+        Shell::new().run(&[&["query", "events", "--node", &self.url][..], &args].concat())
     }
 
     /// Returns the parameters of each subscription, in order.

@@ -11,14 +11,15 @@ use crate::shell::Shell;
 /// Returns a shell with `net.toml`, which has no validator yet.
 fn shell_with_genesis() -> Shell {
     let shell = Shell::new();
-    let args = "genesis new --chain-id my-net --time 2026-11-21T00:00:00Z net.toml";
+    let args = "network genesis new --chain-id my-net --time 2026-11-21T00:00:00Z net.toml";
     let new = shell.run(&args.split(' ').collect::<Vec<_>>());
     assert_eq!((new.code, new.stdout.as_str()), (0, ""), "{new:?}");
     assert!(new.stderr.starts_with("wrote net.toml"));
     shell
 }
 
-const ADD_ALICE: [&str; 9] = [
+const ADD_ALICE: [&str; 10] = [
+    "network",
     "genesis",
     "add-validator",
     "net.toml",
@@ -35,11 +36,18 @@ fn new_document_becomes_valid_with_accounts_and_validators() {
     let shell = shell_with_genesis();
     let key = shell.write_key("alice", 0).public_key();
     shell
-        .run(&["genesis", "validate", "net.toml"])
+        .run(&["network", "genesis", "validate", "net.toml"])
         .assert_error(78, "add a [[validators]] entry");
 
     let address = key.address().to_string();
-    let account = shell.run(&["genesis", "add-account", "net.toml", &address, "0.25"]);
+    let account = shell.run(&[
+        "network",
+        "genesis",
+        "add-account",
+        "net.toml",
+        &address,
+        "0.25",
+    ]);
     assert_eq!((account.code, account.stdout.as_str()), (0, ""));
     assert!(account.stderr.contains("the document is not valid yet"));
     let validator = shell.run_with_password(&ADD_ALICE);
@@ -56,14 +64,16 @@ fn new_document_becomes_valid_with_accounts_and_validators() {
     assert_eq!(genesis.validators()[0].public_key, key);
 
     let hash = genesis.hash().to_string();
-    let printed = shell.run(&["genesis", "hash", "net.toml"]);
+    let printed = shell.run(&["network", "genesis", "hash", "net.toml"]);
     assert_eq!(printed.data(), format!("{hash}\n"));
-    let valid = shell.run(&["genesis", "validate", "net.toml"]);
+    let valid = shell.run(&["network", "genesis", "validate", "net.toml"]);
     assert!(valid.data().contains(&hash) && valid.data().contains("1000.25 tokens"));
-    let json = shell.run(&["genesis", "validate", "net.toml", "--output", "json"]);
+    let json = shell.run(&[
+        "network", "genesis", "validate", "net.toml", "--output", "json",
+    ]);
     assert_eq!(json.json()["hash"], hash);
     assert_eq!(json.json()["valid"], true);
-    let piped = ["genesis", "hash", "-", "--output", "json"];
+    let piped = ["network", "genesis", "hash", "-", "--output", "json"];
     assert_eq!(shell.run_with_input(&piped, &text).json()["hash"], hash);
 }
 
@@ -78,6 +88,7 @@ fn remote_validator_is_added_by_proof_of_possession() {
     let (key, possession) = (&proof["public_key"], &proof["possession"]);
     let add = |possession: &str| {
         let args = [
+            "network",
             "genesis",
             "add-validator",
             "net.toml",
@@ -120,7 +131,7 @@ fn invalid_addition_is_rejected() {
     );
     assert!(again.stderr.contains(": validators[1]"), "{again:?}");
     let address = PublicKey::new([0; 32]).address().to_string();
-    let add = ["genesis", "add-account", "net.toml", &address];
+    let add = ["network", "genesis", "add-account", "net.toml", &address];
     assert_eq!(shell.run(&[&add[..], &["1"]].concat()).code, 0);
     shell
         .run(&[&add[..], &["1"]].concat())
@@ -131,13 +142,20 @@ fn invalid_addition_is_rejected() {
 #[test]
 fn bootstrap_peers_are_added_without_changing_the_hash() {
     let shell = shell_with_genesis();
-    let hash = |shell: &Shell| shell.run(&["genesis", "hash", "net.toml"]).stdout;
+    let hash = |shell: &Shell| {
+        shell
+            .run(&["network", "genesis", "hash", "net.toml"])
+            .stdout
+    };
     shell.write_key("alice", 0);
     assert_eq!(shell.run_with_password(&ADD_ALICE).code, 0);
     let (before, hash_before) = (shell.read("net.toml"), hash(&shell));
     let peers = ["1", "2"].map(|last| format!("{}@203.0.113.{last}:26656", "ab".repeat(32)));
-    let add =
-        |peer: &str| shell.run(&["--output", "json", "genesis", "add-peer", "net.toml", peer]);
+    let add = |peer: &str| {
+        shell.run(&[
+            "--output", "json", "network", "genesis", "add-peer", "net.toml", peer,
+        ])
+    };
     for peer in &peers {
         assert_eq!(add(peer).json()["peer"], peer.as_str());
     }
@@ -170,7 +188,14 @@ fn unreadable_document_is_not_appended_to() {
     ] {
         shell.write("net.toml", text);
         shell
-            .run(&["genesis", "add-account", "net.toml", &address, "1"])
+            .run(&[
+                "network",
+                "genesis",
+                "add-account",
+                "net.toml",
+                &address,
+                "1",
+            ])
             .assert_error(78, "net.toml is not a valid genesis document, 1 error");
         assert_eq!(shell.read("net.toml"), text);
     }
@@ -185,11 +210,13 @@ fn all_errors_are_listed_with_lines() {
     let shell = Shell::new();
     let text = "format = 1\nchain_id = \"My\"\ntime = \"soon\"\ncolour = 3\n";
     shell.write("net.toml", text);
-    let run = shell.run(&["genesis", "validate", "net.toml"]);
+    let run = shell.run(&["network", "genesis", "validate", "net.toml"]);
     for line in ["line 2: chain_id: ", "line 3: time: ", "line 4: colour: "] {
         run.assert_error(78, line);
     }
-    let json = shell.run(&["genesis", "validate", "net.toml", "--output", "json"]);
+    let json = shell.run(&[
+        "network", "genesis", "validate", "net.toml", "--output", "json",
+    ]);
     assert_eq!(json.code, 78);
     let data: serde_json::Value = serde_json::from_str(&json.stdout).unwrap();
     let mistakes = data["mistakes"].as_array().unwrap();
@@ -199,7 +226,7 @@ fn all_errors_are_listed_with_lines() {
     assert_eq!(chain_id.unwrap()["line"], 2);
     assert_eq!(data["valid"], false);
     shell
-        .run(&["genesis", "hash", "net.toml"])
+        .run(&["network", "genesis", "hash", "net.toml"])
         .assert_error(78, "line 3: time: ");
 }
 
@@ -207,7 +234,15 @@ fn all_errors_are_listed_with_lines() {
 fn new_document_goes_to_stdout_or_a_new_file() {
     let shell = Shell::new();
     for kind in ["solo", "pbft", "tendermint"] {
-        let args = ["genesis", "new", "--chain-id", "dev-x", "--consensus", kind];
+        let args = [
+            "network",
+            "genesis",
+            "new",
+            "--chain-id",
+            "dev-x",
+            "--consensus",
+            kind,
+        ];
         let text = shell.run(&args);
         assert!(text.data().contains(&format!("kind = \"{kind}\"")));
         let json = shell
@@ -222,7 +257,7 @@ fn new_document_goes_to_stdout_or_a_new_file() {
     }
     shell.write("net.toml", "mine");
     fs::set_permissions(shell.path("net.toml"), Permissions::from_mode(0o640)).unwrap();
-    let args = ["genesis", "new", "--chain-id", "abc", "net.toml"];
+    let args = ["network", "genesis", "new", "--chain-id", "abc", "net.toml"];
     shell
         .run(&args)
         .assert_error(1, "net.toml exists; choose another name, or remove it");
@@ -241,14 +276,17 @@ fn document_can_be_piped() {
     let shell = Shell::new();
     let secret = shell.write_key("alice", 0);
     let address = secret.public_key().address().to_string();
-    let new = shell.run(&["genesis", "new", "--chain-id", "my-net"]);
-    let account = shell.run_with_input(&["genesis", "add-account", "-", &address, "3"], new.data());
+    let new = shell.run(&["network", "genesis", "new", "--chain-id", "my-net"]);
+    let account = shell.run_with_input(
+        &["network", "genesis", "add-account", "-", &address, "3"],
+        new.data(),
+    );
     let mut args = ADD_ALICE;
-    args[2] = "-";
+    args[3] = "-";
     let args = [&args[..], &["--password-file", "password"]].concat();
     let validator = shell.run_with_input(&args, account.data());
     assert!(Genesis::parse(validator.data()).is_ok());
-    let twice = [&args[..9], &["--password-file", "-"]].concat();
+    let twice = [&args[..10], &["--password-file", "-"]].concat();
     shell
         .run_with_input(&twice, account.data())
         .assert_error(2, "cannot read two inputs from standard input");
@@ -329,11 +367,14 @@ fn invalid_arguments_are_reported() {
             "expected 32 bytes",
         ),
     ] {
-        let args: Vec<&str> = ["genesis"].into_iter().chain(args.split(' ')).collect();
+        let args: Vec<&str> = ["network", "genesis"]
+            .into_iter()
+            .chain(args.split(' '))
+            .collect();
         shell.run(&args).assert_error(code, sentence);
     }
     let (stake, key) = ("add-validator net.toml --name A --stake 1", "00".repeat(32));
-    let args = format!("genesis {stake} --public-key {key}");
+    let args = format!("network genesis {stake} --public-key {key}");
     shell
         .run(&args.split(' ').collect::<Vec<_>>())
         .assert_error(2, "--possession <HEX>");
@@ -366,7 +407,10 @@ fn file_errors_are_reported() {
     ] {
         let address = PublicKey::new([0; 32]).address().to_string();
         let args = args.replace("ADDRESS", &address);
-        let args: Vec<&str> = ["genesis"].into_iter().chain(args.split(' ')).collect();
+        let args: Vec<&str> = ["network", "genesis"]
+            .into_iter()
+            .chain(args.split(' '))
+            .collect();
         shell.run(&args).assert_error(74, sentence);
     }
 }

@@ -16,7 +16,7 @@ use pyralog_primitives::{
 use crate::chain::{self, Chain};
 use crate::shell::{Run, Shell};
 
-const VERIFY_ARGS: [&str; 5] = ["light", "verify", "a.proof", "--genesis", "net.toml"];
+const VERIFY_ARGS: [&str; 4] = ["verify", "a.proof", "--genesis", "net.toml"];
 
 /// Returns a shell with the genesis document of a network, but without a node.
 fn shell_with_genesis(chain: &Chain) -> Shell {
@@ -178,9 +178,9 @@ fn rejection_names_the_failed_step_and_the_untrusted_party() {
 
     let json = shell.run(&[&VERIFY_ARGS[..], &["--output", "json"]].concat());
     assert_eq!(json.code, 1, "{json:?}");
-    let said: serde_json::Value = serde_json::from_str(&json.stdout).unwrap();
+    let printed: serde_json::Value = serde_json::from_str(&json.stdout).unwrap();
     assert_eq!(
-        (&said["proved"], &said["step"]),
+        (&printed["proved"], &printed["step"]),
         (&false.into(), &"signatures".into())
     );
 }
@@ -217,10 +217,10 @@ fn unreadable_files_are_reported() {
         .run(&VERIFY_ARGS)
         .assert_error(78, "net.toml is not a valid genesis document");
     shell
-        .run(&["light", "verify", "-", "--genesis", "-"])
+        .run(&["verify", "-", "--genesis", "-"])
         .assert_error(2, "cannot read two inputs from standard input");
     shell
-        .run(&["light", "verify", "a.proof"])
+        .run(&["verify", "a.proof"])
         .assert_error(2, "--genesis <FILE>");
 }
 

@@ -21,10 +21,10 @@ fn each_command_reports_an_unreachable_node() {
          or pass --node URL\n"
     );
     for line in [
-        "status",
-        "wait-api --timeout 0s",
-        "events",
-        "genesis fetch",
+        "node status",
+        "node wait --timeout 0s",
+        "query events",
+        "network genesis fetch",
         "tx transfer dev-1 5 --from dev-0",
         "tx put com.example key value --from dev-0 --dry-run",
         &format!("tx status {ID}"),
@@ -39,8 +39,8 @@ fn each_command_reports_an_unreachable_node() {
         "query block",
         &format!("query receipt {ID}"),
         "query validators",
-        "proof save account dev-0 a.proof",
-        "proof save missed-blocks dev-0 a.proof",
+        "prove account dev-0 -o a.proof",
+        "prove missed-blocks dev-0 -o a.proof",
     ] {
         let args: Vec<&str> = line.split(' ').collect();
         let run = shell.run(&[&args[..], &["--node", url]].concat());
@@ -61,25 +61,33 @@ fn node_url_comes_from_flag_variable_or_endpoint_file() {
         );
         assert!(run.data().contains("chain id    my-net\n"), "{run:?}");
     };
-    shows(shell.run(&["status", "--node", &node.url]));
+    shows(shell.run(&["node", "status", "--node", &node.url]));
     let web_socket = node.url.replace("http", "ws");
-    shows(shell.run(&["status", "--node", &web_socket]));
-    let variable =
-        |value: &str| Run::execute(shell.command(&["status"]).env("PYRALOG_NODE", value), "");
+    shows(shell.run(&["node", "status", "--node", &web_socket]));
+    let variable = |value: &str| {
+        Run::execute(
+            shell
+                .command(&["node", "status"])
+                .env("PYRALOG_NODE", value),
+            "",
+        )
+    };
     shows(variable(&node.url));
     fs::create_dir_all(shell.path("home")).unwrap();
     shell.write("home/endpoint", &format!("{}\n", node.url));
-    shows(shell.run(&["status"]));
+    shows(shell.run(&["node", "status"]));
 
     let nobody = UnreachableNode::new();
     let sentence = "pass --node URL. The current URL comes from PYRALOG_NODE\n";
     variable(&nobody.url).assert_error(69, sentence);
     variable("localhost").assert_error(2, "invalid node URL in PYRALOG_NODE: expected an http");
     shell.write("home/endpoint", &nobody.url);
-    shell.run(&["status"]).assert_error(69, "home/endpoint\n");
+    shell
+        .run(&["node", "status"])
+        .assert_error(69, "home/endpoint\n");
     shell.write("home/endpoint", "\u{1}\u{2}");
     shell
-        .run(&["status"])
+        .run(&["node", "status"])
         .assert_error(74, "home/endpoint: expected an http");
 }
 
@@ -105,7 +113,7 @@ fn node_errors_are_shown_with_retry_hint() {
 #[test]
 fn server_that_is_not_a_node_is_reported() {
     let stranger = FakeNode::start(|_| Reply::of("hello"));
-    let run = Shell::new().run(&["status", "--node", &stranger.url]);
+    let run = Shell::new().run(&["node", "status", "--node", &stranger.url]);
     run.assert_error(69, "is not a Pyralog node of a compatible version");
 }
 
@@ -116,7 +124,7 @@ fn wait_api_ends_when_the_node_responds() {
         early -= 1;
         (early >= 0).then_some(Reply::HangUp)
     });
-    let run = Shell::new().run(&["wait-api", "--node", &node.url, "--output", "json"]);
+    let run = Shell::new().run(&["node", "wait", "--node", &node.url, "--output", "json"]);
     assert_eq!(run.json()["chain_id"], "my-net");
     assert_eq!(node.request_params("pyralog_status").len(), 4);
 }
@@ -126,7 +134,9 @@ fn fetched_genesis_must_match_the_reported_hash() {
     let chain = Arc::new(Chain::solo("my-net"));
     let node = start_chain_node(Arc::clone(&chain), |_| None);
     let shell = Shell::new();
-    let fetch = ["genesis", "fetch", "net.toml", "--node", &node.url];
+    let fetch = [
+        "network", "genesis", "fetch", "net.toml", "--node", &node.url,
+    ];
     let run = shell.run(&fetch);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
     assert!(
@@ -140,7 +150,7 @@ fn fetched_genesis_must_match_the_reported_hash() {
     shell.run(&fetch).assert_error(1, "net.toml exists");
     let forced = shell.run(&[&fetch[..], &["--force"]].concat());
     assert_eq!(forced.code, 0, "{forced:?}");
-    let printed = shell.run(&["genesis", "fetch", "--node", &node.url]);
+    let printed = shell.run(&["network", "genesis", "fetch", "--node", &node.url]);
     assert_eq!((printed.code, &printed.stdout), (0, &chain.document));
 
     let (other, named) = (Chain::solo("other-net"), chain.genesis.hash());
@@ -151,7 +161,9 @@ fn fetched_genesis_must_match_the_reported_hash() {
             document: other.document.clone(),
         })
     });
-    let run = shell.run(&["genesis", "fetch", "lie.toml", "--node", &liar.url]);
+    let run = shell.run(&[
+        "network", "genesis", "fetch", "lie.toml", "--node", &liar.url,
+    ]);
     run.assert_error(1, "is inconsistent");
     assert!(!shell.path("lie.toml").exists());
 }

@@ -26,7 +26,7 @@ fn admin_token_is_read_from_the_home_directory() {
     shell.write("home/admin-token", "abc\n");
     let address = format!("{PEER}@203.0.113.7:26656");
     for args in [["ban", PEER], ["unban", PEER], ["add", &address]] {
-        let args = [&["peers"], &args[..], &["--node", &node.url]].concat();
+        let args = [&["node", "peers"], &args[..], &["--node", &node.url]].concat();
         shell.run(&args).data();
     }
 }
@@ -36,6 +36,7 @@ fn admin_token_is_read_from_a_named_file() {
     let (shell, node) = (Shell::new(), start_node("def"));
     shell.write("token", "def");
     let run = shell.run(&[
+        "node",
         "peers",
         "unban",
         PEER,
@@ -50,7 +51,7 @@ fn admin_token_is_read_from_a_named_file() {
 #[test]
 fn missing_admin_token_is_reported_with_the_path() {
     let shell = Shell::new();
-    let run = shell.run(&["peers", "unban", PEER]);
+    let run = shell.run(&["node", "peers", "unban", PEER]);
     run.assert_error(74, "home/admin-token: No such file");
     run.assert_error(74, "--admin-token-file FILE");
 }

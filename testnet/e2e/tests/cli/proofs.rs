@@ -40,7 +40,7 @@ fn start_prover(chain: &Arc<Chain>, proof: Vec<u8>, mut in_vain: u32) -> FakeNod
 
 fn save(shell: &Shell, node: &FakeNode, line: &str) -> Run {
     let args: Vec<&str> = line.split(' ').collect();
-    shell.run(&[&["proof", "save"][..], &args, &["--node", &node.url]].concat())
+    shell.run(&[&["prove"][..], &args, &["--node", &node.url]].concat())
 }
 
 #[test]
@@ -50,13 +50,10 @@ fn saved_proof_verifies_offline() {
     let node = start_prover(&chain, bytes.clone(), 2);
     let shell = Shell::new();
     shell.write("net.toml", &chain.document);
-    let line = format!("account {} a.proof", chain::account());
+    let line = format!("account {} -o a.proof", chain::account());
     let run = save(&shell, &node, &line);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
-    assert!(
-        run.stderr
-            .contains("pyralog light verify a.proof --genesis FILE")
-    );
+    assert!(run.stderr.contains("pyralog verify a.proof --genesis FILE"));
     assert_eq!(fs::read(shell.path("a.proof")).unwrap(), bytes);
     let subject = json!({ "state": { "key": { "account": { "address": chain::account() } } } });
     assert_eq!(
@@ -64,7 +61,7 @@ fn saved_proof_verifies_offline() {
         vec![json!([subject]); 3]
     );
 
-    let checked = shell.run(&["light", "verify", "a.proof", "--genesis", "net.toml"]);
+    let checked = shell.run(&["verify", "a.proof", "--genesis", "net.toml"]);
     assert!(checked.data().contains("7 tokens"));
     save(&shell, &node, &line).assert_error(1, "a.proof exists");
     let json = save(&shell, &node, &format!("{line} --force --output json")).json();
@@ -84,7 +81,7 @@ fn missed_blocks_proof_is_requested_by_address() {
     let run = save(
         &Shell::new(),
         &node,
-        &format!("missed-blocks {validator} a.proof"),
+        &format!("missed-blocks {validator} -o a.proof"),
     );
     assert_eq!(run.code, 0, "{run:?}");
     let subject = json!({ "state": { "key": { "missed_blocks": { "validator": validator } } } });
@@ -96,7 +93,7 @@ fn waiting_for_a_proof_times_out() {
     let chain = Arc::new(Chain::solo("my-net"));
     let node = start_prover(&chain, chain.account_proof().encode(), u32::MAX);
     let shell = Shell::new();
-    let line = format!("account {} a.proof --timeout 0s", chain::account());
+    let line = format!("account {} -o a.proof --timeout 0s", chain::account());
     save(&shell, &node, &line).assert_error(1, "no header commits to it yet; try again");
     assert!(!shell.path("a.proof").exists());
 }
@@ -110,20 +107,20 @@ fn proof_of_another_subject_is_not_written() {
     let shell = Shell::new();
     let other = TransactionId::ZERO;
     for (node, line) in [
-        (&account, "account dev-0 a.proof"),
-        (&account, "entry com.example key a.proof"),
-        (&account, "missed-blocks dev-0 a.proof"),
-        (&account, &format!("receipt {id} a.proof")),
-        (&receipt, &format!("receipt {other} a.proof")),
-        (&receipt, &format!("transaction {id} a.proof")),
-        (&receipt, &format!("event {id} 0 a.proof")),
-        (&receipt, "journal-entry audit 0 a.proof"),
+        (&account, "account dev-0 -o a.proof"),
+        (&account, "entry com.example key -o a.proof"),
+        (&account, "missed-blocks dev-0 -o a.proof"),
+        (&account, &format!("receipt {id} -o a.proof")),
+        (&receipt, &format!("receipt {other} -o a.proof")),
+        (&receipt, &format!("transaction {id} -o a.proof")),
+        (&receipt, &format!("event {id} 0 -o a.proof")),
+        (&receipt, "journal-entry audit 0 -o a.proof"),
     ] {
         let run = save(&shell, node, line);
         run.assert_error(1, "a proof of another subject than requested");
         assert!(!shell.path("a.proof").exists(), "{line}");
     }
-    let run = save(&shell, &receipt, &format!("receipt {id} a.proof"));
+    let run = save(&shell, &receipt, &format!("receipt {id} -o a.proof"));
     assert_eq!(run.code, 0, "{run:?}");
 }
 
@@ -152,7 +149,7 @@ const OLDER_STATE: &str = "warning: the proof is about the state before the last
 #[test]
 fn proof_of_the_current_state_is_awaited() {
     let node = start_lagging_prover(&Arc::new(Chain::solo("my-net")), 2);
-    let line = format!("account {} a.proof", chain::account());
+    let line = format!("account {} -o a.proof", chain::account());
     let run = save(&Shell::new(), &node, &line);
     assert_eq!(run.code, 0, "{run:?}");
     assert!(!run.stderr.contains(OLDER_STATE), "{run:?}");
@@ -162,7 +159,7 @@ fn proof_of_the_current_state_is_awaited() {
 #[test]
 fn proof_of_an_older_state_is_saved_with_a_warning() {
     let node = start_lagging_prover(&Arc::new(Chain::solo("my-net")), u32::MAX);
-    let line = format!("account {} a.proof --timeout 0s", chain::account());
+    let line = format!("account {} -o a.proof --timeout 0s", chain::account());
     let run = save(&Shell::new(), &node, &line);
     assert_eq!(run.code, 0, "{run:?}");
     assert!(run.stderr.contains(OLDER_STATE), "{run:?}");

@@ -84,10 +84,10 @@ fn key_is_not_created_if_its_mnemonic_cannot_be_printed() {
     let output = shell.command(&args).stdout(writer).output().unwrap();
     drop(starting);
     assert_eq!(output.status.code(), Some(74));
-    let said = String::from_utf8(output.stderr).unwrap();
+    let printed = String::from_utf8(output.stderr).unwrap();
     assert!(
-        said.contains("cannot print the mnemonic, so no key was created"),
-        "{said}"
+        printed.contains("cannot print the mnemonic, so no key was created"),
+        "{printed}"
     );
     assert_eq!(fs::read_dir(shell.path("home/keys")).unwrap().count(), 0);
 }

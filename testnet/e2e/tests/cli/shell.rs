@@ -1,10 +1,10 @@
 //! Runs the program in its own home directory, without a terminal.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use pyralog_keys::{
@@ -29,6 +29,25 @@ pub(crate) fn key_file(name: &str) -> String {
 /// Working directory with a home directory and a password file.
 pub(crate) struct Shell {
     directory: TempDir,
+}
+
+/// Process that is killed when it is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+pub(crate) fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// Returns the arguments of a database without a network. Ports that are not set are free ones.
+pub(crate) fn database_args(dir: &str) -> String {
+    format!("--role pyramid --data-dir {dir} --with-unused-ports")
 }
 
 /// Result of a run.
@@ -98,6 +117,29 @@ impl Shell {
 
     pub(crate) fn run(&self, args: &[&str]) -> Run {
         Run::execute(&mut self.command(args), "")
+    }
+
+    /// Runs `pyralog-node` with the words of a line, until it exits.
+    pub(crate) fn run_node(&self, line: &str) -> Run {
+        Run::execute(&mut self.program("pyralog-node", &words(line)), "")
+    }
+
+    /// Starts `pyralog-node` with the words of a line, and appends its messages to a file.
+    pub(crate) fn start_node(&self, log: &str, line: &str) -> Process {
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(self.path(log))
+            .unwrap();
+        let _starting = lock_process_spawn();
+        let mut command = self.program("pyralog-node", &words(line));
+        Process(
+            command
+                .stdout(log.try_clone().unwrap())
+                .stderr(log)
+                .spawn()
+                .unwrap(),
+        )
     }
 
     pub(crate) fn run_with_input(&self, args: &[&str], input: &str) -> Run {

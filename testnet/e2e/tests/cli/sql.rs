@@ -2,34 +2,26 @@
 
 use std::process::Command;
 
-use pyralog_kv::Options;
-use pyralog_session::{Database, Users};
-use pyralog_sql::catalog::Name;
+use crate::shell::{Process, Run, Shell, database_args};
 
-use crate::shell::{Run, Shell};
-
-/// Opens the database `db`, which is created if it does not exist.
-fn open(shell: &Shell) -> Database {
-    let name = Name::new("pyralog").unwrap();
-    Database::open(&shell.path("db"), name, Users::new(), Options::default()).unwrap()
-}
-
-/// Returns a shell with a database of two accounts.
-fn shell() -> Shell {
+/// Returns a shell with the database `db`, which has two accounts, and its server.
+fn shell() -> (Shell, Process) {
     let shell = Shell::new();
-    drop(open(&shell));
+    let server = shell.start_node("node.log", &database_args("db"));
+    let ready = shell.run(&["node", "wait", "--sql"]);
+    assert_eq!(ready.code, 0, "{ready:?}\n{}", shell.read("node.log"));
     let setup = "create table accounts (id int primary key, owner text, balance numeric(8,2)); \
                  insert into accounts values (1, 'ada', 10), (2, null, 2.5)";
-    let created = shell.run(&["sql", "db", "-c", setup]);
+    let created = shell.run(&["sql", "-c", setup]);
     assert_eq!(created.data(), "CREATE TABLE\nINSERT 0 2\n");
-    shell
+    (shell, server)
 }
 
 #[test]
 fn rows_are_printed_for_people_and_programs() {
-    let shell = shell();
+    let (shell, _server) = shell();
     let select = "select * from accounts order by id";
-    let run = |options: &[&str]| shell.run(&[&["sql", "db", "-c", select], options].concat());
+    let run = |options: &[&str]| shell.run(&[&["sql", "-c", select], options].concat());
     let table = run(&[]);
     assert_eq!(
         table.data(),
@@ -49,12 +41,7 @@ fn rows_are_printed_for_people_and_programs() {
     assert_eq!(run(&["--output", "json"]).data(), json);
     let csv = "id,owner,balance\n1,ada,10.00\n2,,2.50\n";
     assert_eq!(run(&["--csv"]).data(), csv);
-    let explained = shell.run(&[
-        "sql",
-        "db",
-        "-c",
-        "explain select * from accounts where id = 1",
-    ]);
+    let explained = shell.run(&["sql", "-c", "explain select * from accounts where id = 1"]);
     assert_eq!(
         explained.data(),
         " QUERY PLAN\n--------------------------------------------\n \
@@ -64,8 +51,8 @@ fn rows_are_printed_for_people_and_programs() {
 
 #[test]
 fn error_names_its_line_and_ends_the_script() {
-    let shell = shell();
-    let wrong = shell.run(&["sql", "db", "-c", "select 1;\nselect nope from accounts"]);
+    let (shell, _server) = shell();
+    let wrong = shell.run(&["sql", "-c", "select 1;\nselect nope from accounts"]);
     assert_eq!(wrong.code, 1, "{wrong:?}");
     assert_eq!(
         wrong.stderr,
@@ -75,7 +62,7 @@ fn error_names_its_line_and_ends_the_script() {
                   copy accounts from stdin;\n4\tbob\t1\n5\t\\N\t2\n\\.\n\n\
                   insert into accounts\n  values (1, 'ada', 0);\nselect 1;\n";
     shell.write("a.sql", script);
-    let failed = shell.run(&["sql", "db", "-f", "a.sql"]);
+    let failed = shell.run(&["sql", "-f", "a.sql"]);
     assert_eq!(
         (failed.code, failed.stdout.as_str()),
         (1, "INSERT 0 1\nCOPY 2\n"),
@@ -93,17 +80,18 @@ fn error_names_its_line_and_ends_the_script() {
             .contains("DETAIL:  Key (id)=(1) already exists."),
         "{failed:?}"
     );
-    let count = shell.run_with_input(&["sql", "db", "--csv"], "select count(*) from accounts");
+    let count = shell.run_with_input(&["sql", "--csv"], "select count(*) from accounts");
     assert_eq!(count.data(), "count\n5\n");
 }
 
 #[test]
 fn reader_may_close_the_pipe_early() {
-    let shell = shell();
+    let (shell, _server) = shell();
     let program = pyralog_testnet::program_path("pyralog");
     let program = program.display();
-    let script =
-        format!("{program} sql db -c 'select generate_series(1, 200000) as n' | head -n 3");
+    let script = format!(
+        "PYRALOG_HOME=home {program} sql -c 'select generate_series(1, 200000) as n' | head -n 3"
+    );
     let mut command = Command::new("/bin/sh");
     let command = command.args(["-c", &script]).current_dir(shell.path("."));
     let run = Run::execute(command, "");
@@ -111,18 +99,11 @@ fn reader_may_close_the_pipe_early() {
 }
 
 #[test]
-fn database_of_a_server_is_refused() {
-    let shell = shell();
-    let database = open(&shell);
-    let busy = shell.run(&["sql", "db", "-c", "select 1"]);
-    busy.assert_error(73, "pyralog sql --url postgresql://127.0.0.1:25432/pyralog");
-    drop(database);
-    let missing = shell.run(&["sql", "other", "-c", "select 1"]);
-    missing.assert_error(
-        1,
-        "other contains no database; `pyralog db serve` creates one",
-    );
-    assert!(!shell.path("other").exists());
+fn server_that_cannot_be_reached_is_named_without_its_password() {
+    let shell = Shell::new();
+    shell
+        .run(&["sql", "./data", "-c", "select 1"])
+        .assert_error(2, "expected a URL");
     let refused = shell.run(&[
         "sql",
         "--url",
@@ -138,8 +119,8 @@ fn database_of_a_server_is_refused() {
 
 #[test]
 fn backslash_commands_list_and_describe_tables() {
-    let shell = shell();
-    let run = |command: &str| shell.run(&["sql", "db", "--csv", "-c", command]);
+    let (shell, _server) = shell();
+    let run = |command: &str| shell.run(&["sql", "--csv", "-c", command]);
     assert_eq!(
         run("\\dt").data(),
         "schema,name,type\npublic,accounts,table\n"
@@ -161,24 +142,24 @@ fn backslash_commands_list_and_describe_tables() {
 
 #[test]
 fn commands_of_pg_dump_are_skipped_outside_of_literals() {
-    let shell = shell();
+    let (shell, _server) = shell();
     let script = "-- dump\n\\restrict key\nselect 1 as a;\nselect '\n\\restrict b' as b;\n\\unrestrict key\n";
     shell.write("dump.sql", script);
-    let run = shell.run(&["sql", "db", "--json", "-f", "dump.sql"]);
+    let run = shell.run(&["sql", "--json", "-f", "dump.sql"]);
     assert_eq!(run.data(), "{\"a\":1}\n{\"b\":\"\\n\\\\restrict b\"}\n");
 }
 
 #[test]
 fn clock_is_accepted_only_for_a_database() {
-    let shell = shell();
-    let accepted = shell.run(&["db", "accept-clock", "db"]);
+    let (shell, server) = shell();
+    assert_eq!(shell.run_node("data accept-clock db").code, 73);
+    assert_eq!(shell.run_node(&database_args("db")).code, 73);
+    drop(server);
+    let accepted = shell.run_node("data accept-clock db");
     assert_eq!(
         (accepted.code, accepted.stderr.as_str()),
         (0, "clock accepted\n")
     );
-    let database = open(&shell);
-    assert_eq!(shell.run(&["db", "accept-clock", "db"]).code, 73);
-    drop(database);
-    let missing = shell.run(&["db", "accept-clock", "nowhere"]);
+    let missing = shell.run_node("data accept-clock nowhere");
     missing.assert_error(1, "contains no database");
 }

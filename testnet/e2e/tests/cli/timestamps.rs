@@ -77,7 +77,7 @@ pub(crate) fn shell_with_proof(chain: &Chain) -> Shell {
 }
 
 fn verify(shell: &Shell, proof: &str, certificate: &str, options: &[&str]) -> Run {
-    let arguments = ["light", "verify", proof, "--genesis", "net.toml"];
+    let arguments = ["verify", proof, "--genesis", "net.toml"];
     let timestamp = ["--timestamp", "a.proof.tsr", "--authority-certificate"];
     shell.run(&[&arguments[..], &timestamp, &[certificate], options].concat())
 }
@@ -86,7 +86,7 @@ fn verify(shell: &Shell, proof: &str, certificate: &str, options: &[&str]) -> Ru
 fn timestamp_of_a_proof_verifies_offline() {
     let shell = shell_with_proof(&Chain::solo("my-net"));
     let url = Authority::new(&shell, "clock").serve();
-    let command = ["proof", "timestamp", "a.proof", "--authority", &url];
+    let command = ["prove", "timestamp", "a.proof", "--authority", &url];
     let run = shell.run(&command);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
     assert!(run.stderr.contains("wrote a.proof.tsr, a timestamp of 20"));
@@ -115,7 +115,7 @@ fn timestamp_of_a_proof_verifies_offline() {
 #[test]
 fn request_file_is_for_machines_without_a_connection() {
     let shell = shell_with_proof(&Chain::solo("my-net"));
-    let run = shell.run(&["proof", "timestamp", "a.proof", "--request", "a.tsq"]);
+    let run = shell.run(&["prove", "timestamp", "a.proof", "--request", "a.tsq"]);
     assert!(run.code == 0 && run.stderr.contains("curl"), "{run:?}");
     let request = fs::read(shell.path("a.tsq")).unwrap();
     let response = Authority::new(&shell, "clock").respond(&request);
@@ -129,7 +129,7 @@ fn wrong_timestamps_are_rejected() {
     let shell = shell_with_proof(&chain);
     let clock = Authority::new(&shell, "clock");
     Authority::new(&shell, "other");
-    shell.run(&["proof", "timestamp", "a.proof", "--request", "a.tsq"]);
+    shell.run(&["prove", "timestamp", "a.proof", "--request", "a.tsq"]);
     let response = clock.respond(&fs::read(shell.path("a.tsq")).unwrap());
     fs::write(shell.path("a.proof.tsr"), &response).unwrap();
     let other = verify(&shell, "a.proof", "other/authority.pem", &[]);
@@ -164,7 +164,7 @@ fn wrong_timestamps_are_rejected() {
 #[test]
 fn unreachable_authority_is_reported() {
     let shell = shell_with_proof(&Chain::solo("my-net"));
-    let command = ["proof", "timestamp", "a.proof", "--authority"];
+    let command = ["prove", "timestamp", "a.proof", "--authority"];
     let run = |url| shell.run(&[&command[..], &[url]].concat());
     run("http://127.0.0.1:1/").assert_error(69, "no timestamp from http://127.0.0.1:1/");
     run("timestamps.example").assert_error(2, "expected an http:// or https:// URL");

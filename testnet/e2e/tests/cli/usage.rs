@@ -13,11 +13,11 @@ fn help_and_version_go_to_stdout() {
         &["-h"],
         &["keys", "--help"],
         &["keys", "new", "--help"],
-        &["help", "genesis"],
-        &["genesis", "add-validator", "--help"],
-        &["help", "tx"],
+        &["network", "genesis", "--help"],
+        &["network", "genesis", "add-validator", "--help"],
+        &["tx", "--help"],
         &["query", "--help"],
-        &["proof", "save", "--help"],
+        &["prove", "--help"],
         &["light", "--help"],
     ] {
         let run = shell.run(args);
@@ -46,21 +46,17 @@ fn help_and_version_go_to_stdout() {
         "query missed-blocks",
         "query block",
         "query receipt",
-        "proof save",
-        "proof timestamp",
-        "proof witness",
-        "light verify",
-        "prove",
-        "mirror",
-        "gossip init",
-        "gossip run",
-        "gossip status",
+        "prove timestamp",
+        "prove witness",
+        "verify",
+        "prove row",
+        "db mirror remove",
+        "db multisite init",
+        "db multisite status",
         "audit",
-        "monitor",
-        "demo tamper",
-        "events",
-        "wait-api",
-        "genesis fetch",
+        "query events",
+        "node wait",
+        "network genesis fetch",
         "validator guard show",
         "validator guard export",
         "validator guard import",
@@ -74,6 +70,20 @@ fn help_and_version_go_to_stdout() {
             .data()
             .contains("69 node unreachable")
     );
+}
+
+#[test]
+fn help_lists_the_commands_in_groups() {
+    let help = Shell::new().run(&["--help"]);
+    let lines = help
+        .data()
+        .lines()
+        .skip_while(|line| *line != "Data and proofs:")
+        .skip(1);
+    let first: Vec<_> = lines
+        .map_while(|line| line.split_whitespace().next())
+        .collect();
+    assert_eq!(first, ["sql", "prove", "verify", "audit"]);
 }
 
 #[test]
@@ -172,9 +182,9 @@ fn invalid_arguments_are_reported_before_any_request() {
         ("query entries a --limit 0", "0 is not in 1.."),
         ("query block -7", "unexpected argument"),
         ("query block 07", "is not a plain decimal number"),
-        ("events --after 7", "such as 7.0.2"),
+        ("query events --after 7", "such as 7.0.2"),
         (
-            "status --node 127.0.0.1:26657",
+            "node status --node 127.0.0.1:26657",
             "expected an http://, https://, ws:// or wss:// URL",
         ),
         (
@@ -223,15 +233,15 @@ fn closed_pipe_is_not_an_error() {
         &["completions", "bash"],
         &["keys", "list"],
         &["keys", "show", "alice", "--output", "json"],
-        &["genesis", "new", "--chain-id", "my-net"],
+        &["network", "genesis", "new", "--chain-id", "my-net"],
     ] {
         let (reader, writer) = io::pipe().unwrap();
         drop(reader);
         let starting = crate::shell::lock_process_spawn();
         let output = shell.command(args).stdout(writer).output().unwrap();
         drop(starting);
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!((output.status.code(), said.as_str()), (Some(0), ""));
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.code(), printed.as_str()), (Some(0), ""));
     }
 }
 
@@ -245,7 +255,7 @@ fn completions_contain_the_commands() {
             "add-validator",
             "completions",
             "open-journal",
-            "wait-api",
+            "multisite",
             "notarization",
         ] {
             assert!(run.data().contains(verb), "{name} {verb}");

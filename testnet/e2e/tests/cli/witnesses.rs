@@ -47,12 +47,12 @@ fn cosign(request: &[u8]) -> (u16, Vec<u8>) {
 }
 
 fn submit(shell: &Shell, proof: &str, url: &str, options: &[&str]) -> Run {
-    let arguments = ["proof", "witness", proof, "--log", "log", "--witness", url];
+    let arguments = ["prove", "witness", proof, "--log", "log", "--witness", url];
     shell.run(&[&arguments[..], options].concat())
 }
 
 fn verify(shell: &Shell, proof: &str, log_key: &str, witness_key: &str) -> Run {
-    let arguments = ["light", "verify", proof, "--genesis", "net.toml"];
+    let arguments = ["verify", proof, "--genesis", "net.toml"];
     let keys = ["--log-key", log_key, "--witness-key", witness_key];
     let file = ["--tlog-proof", "a.proof.tlog-proof"];
     shell.run(&[&arguments[..], &file, &keys].concat())

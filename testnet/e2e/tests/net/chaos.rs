@@ -14,17 +14,14 @@ use crate::nets::base;
 fn chaos(base: &Path, args: &str) -> Command {
     let mut command = Command::new(program_path("pyralog-testnet"));
     command.current_dir(base).arg("chaos").args(args.split(' '));
-    command
-        .arg("--base=nets")
-        .arg("--program")
-        .arg(program_path("pyralog-node"));
+    command.arg("--program").arg(program_path("pyralog-node"));
     command
 }
 
 #[test]
 fn network_survives_a_short_run_and_leaves_only_the_report() {
     let base = base();
-    let output = chaos(base.path(), "--seed 1 --seconds 10")
+    let output = chaos(base.path(), "--base nets --seed 1 --seconds 10")
         .output()
         .unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
@@ -42,11 +39,41 @@ fn network_survives_a_short_run_and_leaves_only_the_report() {
     assert!(!base.path().join("nets/chaos-tendermint-1").exists());
 }
 
+#[track_caller]
+fn assert_passes(args: &str, last_check: &str) {
+    let output = chaos(base().path(), args).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        output.status.success() && text.contains(last_check),
+        "{text}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+}
+
+#[test]
+fn histories_of_a_cluster_are_strictly_serializable_under_faults() {
+    assert_passes(
+        "--cluster --seed 1 --seconds 15",
+        "ok    a row has a valid proof",
+    );
+}
+
+#[test]
+fn sites_converge_after_partitions_and_crashes() {
+    assert_passes(
+        "--multisite --seed 1 --seconds 15",
+        "ok    all sites have the same rows",
+    );
+}
+
 #[test]
 fn crash_without_a_fault_fails_the_run_and_keeps_the_logs() {
     let base = base();
     // In a soak test, no fault stops the first node.
-    let mut command = chaos(base.path(), "--engine solo --seed 1 --seconds 100 --soak");
+    let mut command = chaos(
+        base.path(),
+        "--base nets --engine solo --seed 1 --seconds 100 --soak",
+    );
     let mut child = command
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -28,9 +28,9 @@ async fn run(base: &Path, args: &[&str]) -> Output {
 async fn stdout_of(base: &Path, args: &[&str]) -> String {
     let ended = run(base, args).await;
     let failed = String::from_utf8_lossy(&ended.stderr);
-    let said = String::from_utf8(ended.stdout).unwrap();
-    assert!(ended.status.success(), "{args:?}: {failed}\n{said}");
-    said
+    let printed = String::from_utf8(ended.stdout).unwrap();
+    assert!(ended.status.success(), "{args:?}: {failed}\n{printed}");
+    printed
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use crate::payments::pay;
 use crate::shared::{connect, query, wait_for_rows};
 
 async fn survives_a_restart(kind: ConsensusKind) {
-    let mut test = TestNet::up_with(kind.as_str(), kind, 1, &["database.enabled=true"]).await;
+    let mut test = TestNet::up_with(kind.as_str(), kind, 1, &["node.roles=network,pyramid"]).await;
     let address = |node| test.net.sql_address(node).unwrap().to_string();
     let (writer, reader) = (address("validator-0"), address("validator-3"));
     let create = async {
@@ -96,7 +96,14 @@ async fn external_miner_confirms_a_payment_and_earns_halving_rewards() {
         account_entry(&payer.address(), Amount::from_tokens(1_000))
     );
     let mining = ["--mine=0".to_owned(), format!("--mine-to={miner}")];
-    let node = Node::start_with(&document, None, &[], &["database.enabled=true"], &mining).await;
+    let node = Node::start_with(
+        &document,
+        None,
+        &[],
+        &["node.roles=network,pyramid"],
+        &mining,
+    )
+    .await;
     let client = node.process.client();
     let payment = payer.sign_payment(
         &node.process.status().await,
@@ -135,9 +142,9 @@ async fn external_miner_confirms_a_payment_and_earns_halving_rewards() {
         (rewards..rewards + 1_000).contains(&balance),
         "{balance} is not {rewards} and the tip"
     );
-    node.cli(&format!("proof save receipt {id} paid.proof"));
+    node.cli(&format!("prove receipt {id} -o paid.proof"));
     node.wait_for(
-        "light verify paid.proof --genesis net.toml",
+        "verify paid.proof --genesis net.toml",
         "confirmations 3 work about",
     )
     .await;
@@ -222,8 +229,8 @@ async fn governance_changes_the_consensus_of_running_nodes() {
         (late.height().await > height).then_some(())
     })
     .await;
-    late.cli("proof save account dev-8 account.proof");
-    late.cli("light verify account.proof --genesis net.toml");
+    late.cli("prove account dev-8 -o account.proof");
+    late.cli("verify account.proof --genesis net.toml");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

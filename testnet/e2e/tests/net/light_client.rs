@@ -25,7 +25,7 @@ use crate::membership::{Node, address, consensus_key, genesis_document};
 /// Options that a slow machine does not exceed between two commands.
 const TRUST: &str = "--genesis net.toml --trusting-period 1h --max-age 1h";
 
-/// Process of `pyralog light serve`.
+/// Process of `pyralog-node light`.
 struct Proxy(Child);
 
 impl Drop for Proxy {
@@ -36,10 +36,10 @@ impl Drop for Proxy {
 
 async fn start_proxy(node: &Node, primary: &str) -> (Proxy, HttpClient) {
     let log = node.sandbox.path("proxy.log");
-    let child = Command::new(program_path("pyralog"))
+    let child = Command::new(program_path("pyralog-node"))
         .current_dir(node.sandbox.path(""))
         .env("PYRALOG_HOME", node.sandbox.home())
-        .args(format!("light serve {TRUST} --listen 127.0.0.1:0 --node {primary}").split(' '))
+        .args(format!("light {TRUST} --listen 127.0.0.1:0 --node {primary}").split(' '))
         .stdout(Stdio::null())
         .stderr(std::fs::File::create(&log).unwrap())
         .spawn();
@@ -142,6 +142,27 @@ async fn attack(
     std::fs::remove_file(file).unwrap();
 }
 
+/// Runs the example of the Rust library, which prints a balance.
+async fn run_example(
+    node: &Node,
+    url: &str,
+    account: pyralog_primitives::Address,
+) -> std::process::Output {
+    let header = latest(node).await.header;
+    let checkpoint = format!("{}:{}", header.height, header.id());
+    Command::new(program_path("examples/verified_balance"))
+        .current_dir(node.sandbox.path(""))
+        .args([
+            "net.toml",
+            url,
+            "example",
+            &account.to_string(),
+            &checkpoint,
+        ])
+        .output()
+        .unwrap()
+}
+
 async fn check_proxy(node: &Node, malicious: &MaliciousProxy) {
     let (_proxy, proxy) = start_proxy(node, &malicious.url).await;
     let (sender, to) = (Account::development(6), Account::development(7).address());
@@ -169,6 +190,11 @@ async fn check_proxy(node: &Node, malicious: &MaliciousProxy) {
         .await
         .unwrap();
     assert_eq!(proxy.account(to).await.unwrap().balance.get() % 10, 7);
+    let proved = run_example(node, &malicious.url, to).await;
+    assert!(
+        String::from_utf8_lossy(&proved.stdout).contains("7 tokens, proved at height"),
+        "{proved:?}"
+    );
     let height = proxy.receipt(id).await.unwrap().height;
     // Below the trusted height, so these need the journal of block ids.
     proxy.block(Some(Height::FIRST)).await.unwrap();
@@ -183,6 +209,7 @@ async fn check_proxy(node: &Node, malicious: &MaliciousProxy) {
         rejected,
         "an older state"
     );
+    assert!(!run_example(node, &malicious.url, to).await.status.success());
     assert_eq!(
         reason(proxy.account(sender.address()).await.unwrap_err()),
         rejected,

@@ -36,19 +36,19 @@ async fn load_once(base: &Path, nodes: &[&str]) -> String {
 /// Repeats a load test until it has sent something: on a busy machine, the generator can miss its second.
 async fn load(base: &Path, nodes: &[&str]) -> String {
     loop {
-        let said = load_once(base, nodes).await;
-        if finals(&said).iter().any(|(transfers, _)| *transfers > 0) {
-            return said;
+        let printed = load_once(base, nodes).await;
+        if finals(&printed).iter().any(|(transfers, _)| *transfers > 0) {
+            return printed;
         }
     }
 }
 
 /// Returns how many accepted transfers are final on how many nodes.
-fn finals(said: &str) -> Vec<(u64, u64)> {
-    let line = said.lines().find_map(|line| {
+fn finals(printed: &str) -> Vec<(u64, u64)> {
+    let line = printed.lines().find_map(|line| {
         line.strip_prefix("accepted transfers that are final, by number of nodes: ")
     });
-    let pairs = line.unwrap_or_else(|| panic!("{said}")).split(", ");
+    let pairs = line.unwrap_or_else(|| panic!("{printed}")).split(", ");
     let pair = |text: &str| {
         let (transfers, nodes) = text.split_once(" on ").unwrap();
         (transfers.parse().unwrap(), nodes.parse().unwrap())
@@ -60,20 +60,20 @@ fn finals(said: &str) -> Vec<(u64, u64)> {
 async fn transfers_accepted_under_load_become_final_on_all_running_nodes() {
     pyralog_testnet::with_test_timeout(async {
         let mut net = TestNet::up("loaded", ConsensusKind::Tendermint, 0).await;
-        let said = load(net.base().path(), &[]).await;
-        let [(everywhere, 4), (0, 0)] = finals(&said)[..] else {
-            panic!("{said}");
+        let printed = load(net.base().path(), &[]).await;
+        let [(everywhere, 4), (0, 0)] = finals(&printed)[..] else {
+            panic!("{printed}");
         };
-        assert!(everywhere > 0, "{said}");
-        assert!(said.contains("no response: 0 of "), "{said}");
-        assert!(!said.contains("permanent"), "{said}");
+        assert!(everywhere > 0, "{printed}");
+        assert!(printed.contains("no response: 0 of "), "{printed}");
+        assert!(!printed.contains("permanent"), "{printed}");
         net.net.kill("validator-3").await.unwrap();
-        let said = load(net.base().path(), &["validator-1", "--inserts"]).await;
-        assert!(said.contains("final inserts ÷ transfers: "), "{said}");
-        let [(everywhere, 3), (0, 0)] = finals(&said)[..] else {
-            panic!("{said}");
+        let printed = load(net.base().path(), &["validator-1", "--inserts"]).await;
+        assert!(printed.contains("final inserts ÷ transfers: "), "{printed}");
+        let [(everywhere, 3), (0, 0)] = finals(&printed)[..] else {
+            panic!("{printed}");
         };
-        assert!(everywhere > 0, "{said}");
+        assert!(everywhere > 0, "{printed}");
         net.assert_healthy().await;
         net.down().await;
     })

@@ -155,7 +155,7 @@ impl Node {
         {
             let address = async || other.process.client().peers().await.unwrap().address;
             let address = eventually("the peer knows its address", address).await;
-            self.cli(&format!("peers add {address}"));
+            self.cli(&format!("node peers add {address}"));
         }
     }
 
@@ -348,10 +348,10 @@ async fn change_parameters(node: &Node) {
 async fn double_sign(document: &str, nodes: &[Node]) {
     let (node, offender) = (&nodes[0], address(2));
     node.cli(&format!(
-        "stake delegate {offender} 200 --from dev-6 --wait"
+        "validator stake delegate {offender} 200 --from dev-6 --wait"
     ));
     node.cli(&format!(
-        "stake redelegate {offender} {} 100 --from dev-6 --wait",
+        "validator stake redelegate {offender} {} 100 --from dev-6 --wait",
         address(0)
     ));
     let mut next = node.height().await;
@@ -369,9 +369,9 @@ async fn double_sign(document: &str, nodes: &[Node]) {
         }
     });
     let offence = offence.await;
-    node.cli(&format!("evidence save {next} case.json"));
+    node.cli(&format!("validator evidence save {next} case.json"));
     // On a slow machine, the evidence may expire before the node sees it again.
-    let report = node.try_cli("evidence report case.json --from dev-6");
+    let report = node.try_cli("validator evidence report case.json --from dev-6");
     let is_expired = node.height().await + 1 > offence.height.get() + EVIDENCE_AGE_BLOCKS;
     let message = String::from_utf8_lossy(&report.stderr).replace('\n', " ");
     assert!(
@@ -384,13 +384,13 @@ async fn double_sign(document: &str, nodes: &[Node]) {
     }
     drop(twin);
     assert!(
-        node.cli("evidence verify case.json --genesis net.toml")
+        node.cli("validator evidence verify case.json --genesis net.toml")
             .contains(&offender.to_string())
     );
     node.sandbox
         .write("other.toml", &document.replace("2026-01-01", "2026-01-02"));
     node.assert_fails(
-        "evidence verify case.json --genesis other.toml",
+        "validator evidence verify case.json --genesis other.toml",
         "is for the network",
     );
     let case = std::fs::read_to_string(node.sandbox.path("case.json")).unwrap();
@@ -399,7 +399,7 @@ async fn double_sign(document: &str, nodes: &[Node]) {
         &case.replace("\"round\": \"", "\"round\": \"1"),
     );
     node.assert_fails(
-        "evidence verify forged.json --genesis net.toml",
+        "validator evidence verify forged.json --genesis net.toml",
         "invalid evidence",
     );
 
@@ -413,7 +413,7 @@ async fn double_sign(document: &str, nodes: &[Node]) {
         account.unwrap().balance.get() / Amount::UNITS_PER_TOKEN
     };
     node.cli(&format!(
-        "stake undelegate {offender} --all --from dev-6 --wait"
+        "validator stake undelegate {offender} --all --from dev-6 --wait"
     ));
     let before = balance().await;
     let paid = eventually("the unbonding completes", async || {
@@ -482,7 +482,7 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
     let parameters = nodes[0].cli("gov parameters");
     let (_, upgrade) = parameters.split_once(" from height ").unwrap();
     let height = upgrade.split(',').next().unwrap();
-    let mut node = Node::start(document, None, nodes, &["database.enabled=true"]).await;
+    let mut node = Node::start(document, None, nodes, &["node.roles=network,pyramid"]).await;
     eventually("it syncs up to the upgrade", async || {
         node.process.exit_status()
     })
@@ -531,8 +531,8 @@ async fn sync_and_prove(document: &str, nodes: &[Node]) {
     assert_eq!(query(unaccounted), "0");
 
     node.cli("sql -c CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
-    node.cli("prove t 1 -o row.proof");
-    node.cli("light verify row.proof --genesis net.toml");
+    node.cli("prove row t 1 -o row.proof");
+    node.cli("verify row.proof --genesis net.toml");
     let script = "../../docs/src/verify/verify_row.py";
     let files = ["row.proof", "net.toml"].map(|name| node.sandbox.path(name));
     let verified = Command::new("python3")

@@ -63,19 +63,21 @@ struct Rollup {
 
 impl Rollup {
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(program_path("pyralog"));
-        command
-            .arg("--home")
-            .arg(self.test.base().path().join("home"));
-        command.args([
-            "--output",
-            "json",
-            "--node",
-            &self.test.net.url("validator-0").unwrap(),
-            "rollup",
-        ]);
+        self.program("pyralog", &format!("zk rollup {line}"))
+    }
+
+    fn program(&self, name: &str, line: &str) -> Command {
+        let mut command = Command::new(program_path(name));
         command
             .args(line.split(' '))
+            .arg("--home")
+            .arg(self.test.base().path().join("home"))
+            .args([
+                "--output",
+                "json",
+                "--node",
+                &self.test.net.url("validator-0").unwrap(),
+            ])
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command
@@ -86,10 +88,13 @@ impl Rollup {
     }
 
     fn start_sequencer(&self) -> Process {
-        let mut command = self.command(&format!(
-            "sequencer pay --from dev-0 --listen {} --batch-interval 0s",
-            self.listen
-        ));
+        let mut command = self.program(
+            "pyralog-node",
+            &format!(
+                "sequencer pay --from dev-0 --listen {} --batch-interval 0s",
+                self.listen
+            ),
+        );
         Process(
             command
                 .stdout(Stdio::null())

@@ -69,7 +69,7 @@ async fn start_members() -> Vec<Node> {
     }
     let (mut nodes, args) = (Vec::new(), ["--account-key=validator".to_owned()]);
     for member in 0..MEMBER_COUNT {
-        let settings = ["database.enabled=true", "database.anchor_interval=0s"];
+        let settings = ["node.roles=network,pyramid", "database.anchor_interval=0s"];
         nodes.push(Node::start_with(&document, Some(member), &nodes, &settings, &args).await);
     }
     nodes
@@ -298,13 +298,13 @@ async fn private_value_reaches_only_its_reader(nodes: &[Node], clients: &[Client
     assert!(blocks.windows(12).any(|window| window == b"a public tag") && !has_price(&blocks));
 
     nodes[2].assert_fails(
-        "prove freight.boxes 1 -o box.proof --disclose price",
+        "prove row freight.boxes 1 -o box.proof --disclose price",
         "cannot decrypt",
     );
-    nodes[2].cli("prove freight.boxes 1 -o box.proof");
-    let verify = "light verify box.proof --genesis net.toml";
+    nodes[2].cli("prove row freight.boxes 1 -o box.proof");
+    let verify = "verify box.proof --genesis net.toml";
     assert!(nodes[2].cli(verify).contains("(hidden)"));
-    nodes[1].cli("prove freight.boxes 1 -o box.proof --disclose price");
+    nodes[1].cli("prove row freight.boxes 1 -o box.proof --disclose price");
     let mut proof = std::fs::read(nodes[1].sandbox.path("box.proof")).unwrap();
     let path = nodes[2].sandbox.path("box.proof");
     std::fs::write(&path, &proof).unwrap();
@@ -361,7 +361,7 @@ fn serve_webhook(listener: &TcpListener) -> [String; 2] {
 
 async fn changes_resume_at_their_cursor(node: &Node, client: &Client) {
     let follow =
-        "changes freight.boxes --no-follow --from 0 --cursor-file cursor --where weight>12";
+        "db changes freight.boxes --no-follow --from 0 --cursor-file cursor --where weight>12";
     let first = node.cli(follow);
     assert!(
         first.lines().count() == 1

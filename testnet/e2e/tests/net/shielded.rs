@@ -36,6 +36,12 @@ const FEE: Amount = Amount::from_tokens(1);
 const SHIELDED: Amount = Amount::from_tokens(10_000);
 const WAIT: DurationMs = DurationMs::new(50_000);
 
+/// Proved transaction, and the key that must sign it.
+struct Unsigned {
+    body: TransactionBody,
+    key: SecretKey,
+}
+
 /// Wallets, and the prover that they share.
 struct Users {
     wallets: Vec<Wallet>,
@@ -53,7 +59,7 @@ impl Users {
         [from, to]: [usize; 2],
         kind: ShieldedKind,
         amount: Amount,
-    ) -> tokio::task::JoinHandle<(TransactionBody, SecretKey)> {
+    ) -> tokio::task::JoinHandle<Unsigned> {
         let mut seed = [0; 32];
         self.rng.fill_bytes(&mut seed);
         let signer = match kind {
@@ -90,7 +96,7 @@ impl Users {
                 actions: List::new(vec![action]).unwrap(),
                 work: None,
             };
-            (body, signer)
+            Unsigned { body, key: signer }
         })
     }
 
@@ -116,7 +122,7 @@ fn shielding_key() -> SecretKey {
     pyralog_keys::development_key(pyralog_keys::AccountIndex::new(2).unwrap())
 }
 
-async fn sign(client: &HttpClient, (mut body, key): (TransactionBody, SecretKey)) -> Transaction {
+async fn sign(client: &HttpClient, Unsigned { mut body, key }: Unsigned) -> Transaction {
     let height = client.node_status().await.unwrap().height;
     body.valid_until = height.after(BlockCount::new(1_000)).unwrap();
     body.nonce = client.next_nonce(body.sender.address()).await.unwrap();
@@ -124,7 +130,7 @@ async fn sign(client: &HttpClient, (mut body, key): (TransactionBody, SecretKey)
 }
 
 /// Submits transactions while public transfers run, and waits until all are final.
-async fn commit(net: &Net, proofs: Vec<tokio::task::JoinHandle<(TransactionBody, SecretKey)>>) {
+async fn commit(net: &Net, proofs: Vec<tokio::task::JoinHandle<Unsigned>>) {
     let client = client(net, "validator-0");
     let mut bodies = Vec::new();
     for proof in proofs {

@@ -1,4 +1,4 @@
-//! State sync: `pyralog snapshot restore`, from honest and from lying nodes.
+//! State sync: `pyralog-node data state-sync`, from honest and from lying nodes.
 
 use std::fs;
 use std::path::PathBuf;
@@ -23,10 +23,10 @@ fn store(test: &TestNet, node: &str) -> PathBuf {
 
 /// Restores the store of `full-0` from a node. Returns the height of the snapshot, or the error message.
 async fn restore(test: &TestNet, url: &str) -> Result<Height, String> {
-    let mut command = Command::new(program_path("pyralog"));
+    let mut command = Command::new(program_path("pyralog-node"));
     command.args([
-        "snapshot",
-        "restore",
+        "data",
+        "state-sync",
         "--output=json",
         "--max-age=1h",
         "--node",

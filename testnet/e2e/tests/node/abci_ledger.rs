@@ -28,7 +28,7 @@ struct Recorded {
 async fn record() -> Recorded {
     let sandbox = Sandbox::new();
     let node = NodeCommand::development(&sandbox)
-        .set("database.enabled=false")
+        .set("node.roles=network")
         .start()
         .await
         .unwrap();
@@ -125,7 +125,7 @@ impl Recorded {
 
 async fn start(sandbox: &Sandbox, snapshot_interval: usize) -> (NodeProcess, Client) {
     let command = NodeCommand::development(sandbox)
-        .set("database.enabled=false")
+        .set("node.roles=network")
         .arg("abci")
         .arg("--listen=127.0.0.1:0");
     let node = command

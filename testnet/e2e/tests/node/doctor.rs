@@ -1,4 +1,4 @@
-//! `pyralog doctor` finds planted faults, and nothing else.
+//! `pyralog node doctor` finds planted faults, and nothing else.
 
 use std::fs::{self, Permissions};
 use std::net::TcpListener;
@@ -35,7 +35,7 @@ fn run_doctor(home: &Path, shell: &str, variables: &[&str]) -> Vec<String> {
             .map(|pair| pair.split_once('=').unwrap()),
     );
     command.arg("-c").arg(format!(
-        "{shell}; exec \"$0\" doctor --output json --home \"$1\""
+        "{shell}; exec \"$0\" node doctor --output json --home \"$1\""
     ));
     let output = command
         .arg(program_path("pyralog"))
@@ -114,7 +114,7 @@ async fn doctor_finds_faults_of_a_stopped_node_and_changes_nothing() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let space = rustix::fs::statvfs(sandbox.home()).unwrap();
     let free_mib = (space.f_bavail * space.f_frsize) >> 20;
-    let database = "PYRALOG_DATABASE__ENABLED=true PYRALOG_DATABASE__LISTEN";
+    let database = "PYRALOG_NODE__ROLES=network,pyramid PYRALOG_DATABASE__LISTEN";
     for (code, variables) in [
         ("invalid_config", "PYRALOG_RPC__LISEN=1".to_owned()),
         (

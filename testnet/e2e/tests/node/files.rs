@@ -24,7 +24,7 @@ async fn connections_leave_file_descriptors_for_the_store() {
     const CHECK_COUNT: usize = 20;
     let sandbox = Sandbox::new();
     let command = NodeCommand::development(&sandbox)
-        .set("database.enabled=false")
+        .set("node.roles=network")
         .with_files_max(OPEN_FILES_MAX);
     let node = command.start().await.unwrap();
     let mut silent = Vec::new();
@@ -62,7 +62,7 @@ async fn node_does_not_start_with_too_few_file_descriptors() {
     let command = NodeCommand::development(&sandbox).with_files_max(128);
     let ended = command.run().await;
     assert_eq!(ended.code, Some(78), "{ended:?}");
-    for said in ["128 files", "ulimit -n 65536", "LimitNOFILE=65536"] {
-        assert!(ended.stderr.contains(said), "{ended:?}");
+    for printed in ["128 files", "ulimit -n 65536", "LimitNOFILE=65536"] {
+        assert!(ended.stderr.contains(printed), "{ended:?}");
     }
 }

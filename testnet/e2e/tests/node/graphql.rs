@@ -130,7 +130,7 @@ async fn queries_read_chain_and_database() {
 async fn expensive_queries_are_rejected() {
     let sandbox = Sandbox::new();
     let command = NodeCommand::development(&sandbox)
-        .set("database.enabled=false")
+        .set("node.roles=network")
         .set("rpc.response_bytes_max=64KiB");
     let node = command.start().await.unwrap();
     let repeat = |count, part: &dyn Fn(usize) -> String| {
@@ -176,7 +176,7 @@ async fn expensive_queries_are_rejected() {
 #[tokio::test]
 async fn subscription_resumes_after_its_cursor() {
     let sandbox = Sandbox::new();
-    let command = NodeCommand::development(&sandbox).set("database.enabled=false");
+    let command = NodeCommand::development(&sandbox).set("node.roles=network");
     let mut node = command.start().await.unwrap();
     let subscription = |after: &str| {
         format!(

@@ -1,4 +1,4 @@
-//! Files for Prometheus and Grafana, and `pyralog top`.
+//! Files for Prometheus and Grafana, and `pyralog node top`.
 
 use std::process::Command;
 
@@ -47,7 +47,7 @@ async fn top_prints_one_screen_without_a_terminal() {
     let mut top = Command::new(program_path("pyralog"));
     let output = top
         .env_clear()
-        .arg("top")
+        .args(["node", "top"])
         .arg("--home")
         .arg(sandbox.home())
         .output()

@@ -17,7 +17,7 @@ fn parse(response: &HttpResponse) -> (u16, Value) {
 #[tokio::test]
 async fn routes_return_results_and_typed_errors() {
     let sandbox = Sandbox::new();
-    let command = NodeCommand::development(&sandbox).set("database.enabled=false");
+    let command = NodeCommand::development(&sandbox).set("node.roles=network");
     let node = command.start().await.unwrap();
     let get = async |path: &str| parse(&get(node.endpoint(), path).await);
     let post =

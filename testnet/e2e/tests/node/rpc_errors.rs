@@ -19,9 +19,9 @@ fn request(method: &str, parameters: &Value) -> String {
 }
 
 #[track_caller]
-fn assert_error(failure: &RpcError, (kind, reason, retryable): ExpectedError) {
+fn assert_error(failure: &RpcError, expected: ExpectedError) {
     let told = (failure.kind, failure.reason.as_ref(), failure.retryable);
-    assert_eq!(told, (kind, reason, retryable), "{failure:?}");
+    assert_eq!(told, expected, "{failure:?}");
 }
 
 async fn start(sandbox: &Sandbox) -> NodeProcess {

@@ -43,6 +43,16 @@ pub(super) struct NodeState {
     pub(super) digest: Result<String, String>,
 }
 
+impl NodeState {
+    /// Returns the state of a node whose data no other node has to match.
+    pub(super) const fn at(position: u64) -> Self {
+        Self {
+            position,
+            digest: Ok(String::new()),
+        }
+    }
+}
+
 /// Observation of one node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
@@ -78,12 +88,15 @@ pub(super) struct History {
 /// Progress of the whole system at one moment.
 #[derive(Clone, Debug)]
 pub(super) struct Baseline {
-    position: u64,
+    /// Highest position of each group.
+    positions: BTreeMap<usize, u64>,
     acknowledged_counts: Vec<u64>,
 }
 
 pub(super) struct Checker {
     names: Vec<String>,
+    /// Group of each node.
+    groups: Vec<usize>,
     start: Instant,
     state: RefCell<State>,
 }
@@ -93,21 +106,22 @@ struct State {
     history: History,
     /// Latest position of each node that has responded since its store was created.
     positions: BTreeMap<usize, u64>,
-    /// First node that has reported each position, with its digest.
-    digests: BTreeMap<u64, (usize, String)>,
+    /// First node that has reported each position of a group, with its digest.
+    digests: BTreeMap<(usize, u64), (usize, String)>,
     may_exit: BTreeSet<usize>,
     /// First violation of each invariant.
     violations: BTreeMap<Invariant, String>,
 }
 
 impl Checker {
-    pub(super) fn new(names: Vec<String>) -> Self {
+    pub(super) fn new(names: Vec<String>, groups: Vec<usize>) -> Self {
         let mut state = State::default();
         state.history.samples.resize(names.len(), Vec::new());
         state.history.acknowledged_counts.resize(names.len(), 0);
         state.history.latencies.resize(names.len(), Vec::new());
         Self {
             names,
+            groups,
             start: Instant::now(),
             state: RefCell::new(state),
         }
@@ -158,19 +172,10 @@ impl Checker {
         history.latencies[node].push((self.elapsed(), latency));
     }
 
-    pub(super) fn acknowledged_count(&self) -> u64 {
-        self.state.borrow().history.acknowledged_counts.iter().sum()
-    }
-
     pub(super) fn baseline(&self) -> Baseline {
-        let position = self
-            .state
-            .borrow()
-            .digests
-            .last_key_value()
-            .map_or(0, |(position, _)| *position);
         Baseline {
-            position,
+            // The keys are sorted, so the last one of each group remains.
+            positions: self.state.borrow().digests.keys().copied().collect(),
             acknowledged_counts: self.state.borrow().history.acknowledged_counts.clone(),
         }
     }
@@ -181,13 +186,20 @@ impl Checker {
         let is_silent = |node: usize| {
             state.history.acknowledged_counts[node] == baseline.acknowledged_counts[node]
         };
+        let required = |node: usize| {
+            baseline
+                .positions
+                .get(&self.groups[node])
+                .copied()
+                .unwrap_or(0)
+        };
         let lag = |(node, name)| match state.positions.get(&node) {
-            Some(position) if *position > baseline.position => {
+            Some(position) if *position > required(node) => {
                 is_silent(node).then(|| format!("{name} has acknowledged no transaction"))
             }
             Some(position) => Some(format!(
                 "{name} is at {position}, and must pass {}",
-                baseline.position
+                required(node)
             )),
             None => Some(format!("{name} has not responded")),
         };
@@ -274,7 +286,7 @@ impl Checker {
             .state
             .borrow_mut()
             .digests
-            .entry(position)
+            .entry((self.groups[node], position))
             .or_insert((node, digest.clone()))
             .clone();
         if digest != expected {
@@ -390,7 +402,7 @@ mod tests {
     use super::*;
 
     fn checker_after(responses: &[(usize, u64, &str)]) -> Checker {
-        let checker = Checker::new(vec!["a".to_owned(), "b".to_owned()]);
+        let checker = Checker::new(vec!["a".to_owned(), "b".to_owned()], vec![0, 0]);
         for &(node, position, digest) in responses {
             respond(&checker, node, position, digest);
         }

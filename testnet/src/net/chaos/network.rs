@@ -31,13 +31,15 @@ const TRANSFER_COUNT: u64 = 5;
 const LOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for which a client waits for a transfer. Too low: the report hides slow ones.
 const FINALITY_TIMEOUT: DurationMs = DurationMs::new(30_000);
+/// Longest round, which outlasts all timeouts of a consensus round.
+const ROUND_DURATION_MAX: Duration = Duration::from_secs(12);
 /// Longest partition under proof of work. In a longer one, both sides may reach the number of confirmations, and then
 /// finalize different blocks by design.
 const POW_PARTITION_MAX: Duration = Duration::from_secs(3);
 
 /// Settings of a soak test: every service runs, and pruning and small caches reach their steady state within minutes.
 const SOAK_SETTINGS: [(&str, &str); 6] = [
-    ("database.enabled", "true"),
+    ("node.roles", "network,pyramid"),
     ("console.enabled", "true"),
     ("store.keep_blocks", "512"),
     ("store.snapshot_interval", "256"),
@@ -108,6 +110,7 @@ impl Network {
                 .push(client_with_timeout(node, WAIT_TIMEOUT)?);
             network.nodes.push(NodeInfo {
                 name: node.name.to_string(),
+                group: 0,
                 directory,
                 log: net.directory.log(node.name),
             });
@@ -295,15 +298,14 @@ impl System for Network {
         let can_resync =
             |node: &usize| !self.is_soak && (consensus != ConsensusKind::Solo || *node != 0);
         FaultModel {
-            node_count: nodes.len(),
-            restartable: nodes.clone().collect(),
-            resyncable: nodes.filter(can_resync).collect(),
+            resyncable: nodes.clone().filter(can_resync).collect(),
             twin: self.twin(),
             can_tolerate_malicious_peers: true,
             partition_max: match consensus {
                 ConsensusKind::Pow | ConsensusKind::PosPowFallback => POW_PARTITION_MAX,
                 _ => Duration::MAX,
             },
+            ..FaultModel::of_crashes(nodes.len(), ROUND_DURATION_MAX)
         }
     }
 

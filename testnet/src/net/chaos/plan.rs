@@ -17,9 +17,8 @@ const ATTACKS: [Attack; 5] = [
 ];
 /// File sizes from which writes fail. With each, another file is the first to fail.
 const FILE_SIZE_LIMITS: [u64; 4] = [0, 4 << 10, 64 << 10, 512 << 10];
-/// Range of the duration of a round, in milliseconds. The longest outlast all timeouts of a consensus round.
+/// Shortest round, in milliseconds.
 const DURATION_MS_MIN: usize = 500;
-const DURATION_MS_MAX: usize = 12_000;
 
 /// Faults that a system must tolerate.
 #[derive(Clone, Debug)]
@@ -34,6 +33,25 @@ pub(super) struct FaultModel {
     pub(super) can_tolerate_malicious_peers: bool,
     /// Longest partition under which finality is safe.
     pub(super) partition_max: Duration,
+    pub(super) round_duration_max: Duration,
+    /// Duration of every twentieth partition.
+    pub(super) long_partition: Option<Duration>,
+}
+
+impl FaultModel {
+    /// Returns the model of a system that tolerates crashes, full disks and all faults of links.
+    pub(super) fn of_crashes(node_count: usize, round_duration_max: Duration) -> Self {
+        Self {
+            node_count,
+            restartable: (0..node_count).collect(),
+            resyncable: Vec::new(),
+            twin: None,
+            can_tolerate_malicious_peers: false,
+            partition_max: Duration::MAX,
+            round_duration_max,
+            long_partition: None,
+        }
+    }
 }
 
 /// Fault of one round. Numbers are nodes.
@@ -156,14 +174,17 @@ impl Plan {
                 .flatten(),
             );
         }
-        let mut duration = self.rng.millis(DURATION_MS_MIN, DURATION_MS_MAX);
+        let millis_max = usize::try_from(self.model.round_duration_max.as_millis())
+            .expect("a round takes seconds");
+        let mut duration = self.rng.millis(DURATION_MS_MIN, millis_max);
         if faults.iter().any(|fault| {
             matches!(
                 fault,
                 Fault::Partition(_) | Fault::BlockOutbound(_) | Fault::BlockInbound(_)
             )
         }) {
-            duration = duration.min(self.model.partition_max);
+            let long = self.model.long_partition.filter(|_| self.rng.one_in(20));
+            duration = long.unwrap_or(duration).min(self.model.partition_max);
         }
         FaultRound { faults, duration }
     }
@@ -249,12 +270,12 @@ mod tests {
 
     fn rounds(seed: u64) -> Vec<FaultRound> {
         let model = FaultModel {
-            node_count: 5,
             restartable: vec![1, 2, 3, 4],
             resyncable: vec![2, 4],
             twin: Some((4, 3)),
             can_tolerate_malicious_peers: true,
             partition_max: Duration::from_secs(3),
+            ..FaultModel::of_crashes(5, Duration::from_secs(12))
         };
         let mut plan = Plan::new(seed, model);
         (0..500).map(|_| plan.next_round()).collect()

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::oracle::WriteId;
 use super::{Shared, World};
-use crate::GossipError;
+use crate::MultisiteError;
 use crate::protocol::{
     CLOCK_DRIFT_MAX, Change, Digest, Key, MergeRule, Operation, Page, Record, Row, RowId,
     RowUpdate, Site, SiteId, SiteReader, Stamp, Store, Summary, Table, Tables, Time,
@@ -256,7 +256,7 @@ impl Connection {
     }
 
     /// Lets other events happen, and then fails or reaches the database.
-    async fn call(&self) -> Result<RefMut<'_, Database>, GossipError> {
+    async fn call(&self) -> Result<RefMut<'_, Database>, MultisiteError> {
         let mut has_yielded = false;
         poll_fn(|_| {
             if std::mem::replace(&mut has_yielded, true) {
@@ -272,7 +272,7 @@ impl Connection {
             .any(|site| world.isolated.contains(site));
         let is_cut = is_isolated && self.from != self.to;
         if is_cut || world.databases[self.to].epoch != self.epoch || is_lost(&mut world) {
-            return Err(GossipError::Connection("fault".to_owned()));
+            return Err(MultisiteError::Connection("fault".to_owned()));
         }
         Ok(RefMut::map(world, |world| &mut world.databases[self.to]))
     }
@@ -304,7 +304,7 @@ impl Drop for Connection {
 }
 
 impl SiteReader for Connection {
-    async fn site(&mut self) -> Result<Site, GossipError> {
+    async fn site(&mut self) -> Result<Site, MultisiteError> {
         Ok(self.call().await?.site.clone())
     }
 
@@ -313,7 +313,7 @@ impl SiteReader for Connection {
         after: Stamp,
         through: Time,
         limit: usize,
-    ) -> Result<Vec<(Time, RowId)>, GossipError> {
+    ) -> Result<Vec<(Time, RowId)>, MultisiteError> {
         let database = self.call().await?;
         let entries = database
             .rows
@@ -327,7 +327,7 @@ impl SiteReader for Connection {
         Ok(entries)
     }
 
-    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, GossipError> {
+    async fn rows(&mut self, ids: &[RowId]) -> Result<BTreeMap<RowId, Row>, MultisiteError> {
         let database = self.call().await?;
         Ok(ids
             .iter()
@@ -335,7 +335,7 @@ impl SiteReader for Connection {
             .collect())
     }
 
-    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, GossipError> {
+    async fn children(&mut self, prefix: &[u8]) -> Result<BTreeMap<u8, Summary>, MultisiteError> {
         let mut children = BTreeMap::<u8, Summary>::new();
         for (id, digest) in self.digests(prefix, usize::MAX).await? {
             let child = children.entry(id.0[prefix.len()]).or_default();
@@ -349,7 +349,7 @@ impl SiteReader for Connection {
         &mut self,
         prefix: &[u8],
         limit: usize,
-    ) -> Result<BTreeMap<RowId, Digest>, GossipError> {
+    ) -> Result<BTreeMap<RowId, Digest>, MultisiteError> {
         let database = self.call().await?;
         let rows = database
             .rows
@@ -363,7 +363,7 @@ impl SiteReader for Connection {
 }
 
 impl Store for Connection {
-    async fn begin(&mut self) -> Result<TransactionStart, GossipError> {
+    async fn begin(&mut self) -> Result<TransactionStart, MultisiteError> {
         while self.call().await?.writer.is_some() {}
         let mut world = self.shared.borrow_mut();
         let time = world.time;
@@ -376,7 +376,7 @@ impl Store for Connection {
         })
     }
 
-    async fn records(&mut self, from: Version) -> Result<Page, GossipError> {
+    async fn records(&mut self, from: Version) -> Result<Page, MultisiteError> {
         let database = self.call().await?;
         let end = database.log.len().min(index(from) + PAGE_RECORDS);
         let records = (index(from)..end).map(|at| {
@@ -399,19 +399,27 @@ impl Store for Connection {
         after: &Key,
         version: Version,
         limit: usize,
-    ) -> Result<Vec<(Key, Values)>, GossipError> {
+    ) -> Result<Vec<(Key, Values)>, MultisiteError> {
         let rows = self.call().await?.table_at(version).into_iter();
         let rows = rows.filter(|(key, _)| key.table == after.table && key > after);
         Ok(rows.take(limit).collect())
     }
 
-    async fn ids(&mut self, after: Option<RowId>, limit: usize) -> Result<Vec<RowId>, GossipError> {
+    async fn ids(
+        &mut self,
+        after: Option<RowId>,
+        limit: usize,
+    ) -> Result<Vec<RowId>, MultisiteError> {
         let database = self.call().await?;
         let ids = database.rows.keys().copied().filter(|id| Some(*id) > after);
         Ok(ids.take(limit).collect())
     }
 
-    async fn missing(&mut self, keys: &[Key], version: Version) -> Result<Vec<Key>, GossipError> {
+    async fn missing(
+        &mut self,
+        keys: &[Key],
+        version: Version,
+    ) -> Result<Vec<Key>, MultisiteError> {
         let table = self.call().await?.table_at(version);
         Ok(keys
             .iter()
@@ -420,7 +428,7 @@ impl Store for Connection {
             .collect())
     }
 
-    async fn lock(&mut self, keys: &[Key]) -> Result<(), GossipError> {
+    async fn lock(&mut self, keys: &[Key]) -> Result<(), MultisiteError> {
         let mut database = self.call().await?;
         for key in keys {
             if database.table.contains_key(key) {
@@ -430,11 +438,11 @@ impl Store for Connection {
         Ok(())
     }
 
-    async fn write(&mut self, writes: &[Write]) -> Result<(), GossipError> {
+    async fn write(&mut self, writes: &[Write]) -> Result<(), MultisiteError> {
         let mut database = self.call().await?;
         for write in writes {
             if database.table.contains_key(&write.key) == (write.operation == Operation::Insert) {
-                return Err(GossipError::Conflict);
+                return Err(MultisiteError::Conflict);
             }
             database.locked.push(write.key.clone());
         }
@@ -447,7 +455,7 @@ impl Store for Connection {
         &mut self,
         site: &Site,
         rows: &BTreeMap<RowId, RowUpdate>,
-    ) -> Result<(), GossipError> {
+    ) -> Result<(), MultisiteError> {
         drop(self.call().await?);
         let mut world = self.shared.borrow_mut();
         let World {
@@ -506,12 +514,12 @@ impl Store for Connection {
         drop(world);
         self.release();
         if is_response_lost {
-            return Err(GossipError::Connection("fault".to_owned()));
+            return Err(MultisiteError::Connection("fault".to_owned()));
         }
         Ok(())
     }
 
-    async fn rollback(&mut self) -> Result<(), GossipError> {
+    async fn rollback(&mut self) -> Result<(), MultisiteError> {
         drop(self.call().await?);
         self.release();
         Ok(())

@@ -5,8 +5,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::shell::Shell;
 use super::starks::write_batch;
+use crate::shell::Shell;
 
 /// Timeout until proving starts. Long enough for any machine; none finishes this many
 /// records in it.
@@ -32,7 +32,11 @@ fn send_signal(child: &Child, name: &str) {
 /// Interrupts a proof with this signal; returns the exit code and standard error.
 fn interrupt_proof(shell: &Shell, name: &str) -> (i32, String) {
     let line = "prove a.proof --claim claim.json --witness witness.json --save-claim all.json";
-    let child = shell.command(line).stderr(Stdio::piped()).spawn().unwrap();
+    let child = shell
+        .zk_command(line)
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     let begun = Instant::now();
     while !is_proving(&child) {
         assert!(begun.elapsed() < START_TIMEOUT, "it does not begin");
@@ -40,8 +44,8 @@ fn interrupt_proof(shell: &Shell, name: &str) -> (i32, String) {
     }
     send_signal(&child, name);
     let output = child.wait_with_output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    (output.status.code().unwrap(), said)
+    let printed = String::from_utf8(output.stderr).unwrap();
+    (output.status.code().unwrap(), printed)
 }
 
 #[cfg(target_os = "linux")]

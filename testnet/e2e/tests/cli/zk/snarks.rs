@@ -13,8 +13,8 @@ use pyralog_zk::quorum::attestation_message;
 use pyralog_zk::transfer::{Note, NoteHasher, Units};
 use serde_json::{Value, json};
 
-use super::shell::{Run, Shell};
 use super::starks::number;
+use crate::shell::{Run, Shell};
 
 /// Secret amount that must not be in any output. A JSON number would match too.
 const AMOUNT: &str = "4207133";
@@ -27,7 +27,7 @@ const PROVE: &str = "prove bid.proof --claim bid.json --witness secret.json --ke
 
 /// Creates the keys of the sealed bid.
 fn write_keys(shell: &Shell) {
-    let run = shell.run("setup sealed-bid --key bid.key --verifying-key bid.vk.json");
+    let run = shell.zk("setup sealed-bid --key bid.key --verifying-key bid.vk.json");
     assert_eq!(run.code, 0, "{run:?}");
     assert!(run.stderr.contains("this key is UNSAFE"), "{run:?}");
 }
@@ -48,7 +48,7 @@ fn write_bid(shell: &Shell, network: &str) {
 fn proved_bid() -> Shell {
     let shell = Shell::new();
     write_bid(&shell, &number(1));
-    let run = shell.run(PROVE);
+    let run = shell.zk(PROVE);
     assert_eq!(run.code, 0, "{run:?}");
     assert!(!run.stderr.contains("warning"), "{run:?}");
     shell
@@ -56,7 +56,7 @@ fn proved_bid() -> Shell {
 
 fn verify(shell: &Shell, network: &str) -> Run {
     let line = format!("verify bid.proof --claim all.json --verifying-key bid.vk.json {network}");
-    shell.run(&line)
+    shell.zk(&line)
 }
 
 #[test]
@@ -70,10 +70,10 @@ fn development_keys_are_marked_unsafe() {
             .read("bid.vk.json")
             .contains("UNSAFE: generated from a public seed")
     );
-    let again = shell.run("setup sealed-bid --key bid.key --verifying-key other.json");
+    let again = shell.zk("setup sealed-bid --key bid.key --verifying-key other.json");
     again.assert_error(1, "bid.key exists");
     let line = "setup append-batch --key a --verifying-key b";
-    shell.run(line).assert_error(2, "append-batch needs no key");
+    shell.zk(line).assert_error(2, "append-batch needs no key");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn bid_proof_is_valid_on_development_networks_only() {
     verify(&shell, "").assert_error(2, "pass --genesis FILE, or --chain-id ID");
     let line = "verify bid.proof --claim all.json --chain-id dev-net";
     shell
-        .run(line)
+        .zk(line)
         .assert_error(2, "sealed-bid needs its verifying key");
 }
 
@@ -124,7 +124,7 @@ fn network_of_a_claim_is_compared_with_the_genesis_document() {
     shell.write("net.toml", GENESIS);
     let hash = Genesis::parse(GENESIS).unwrap().hash().to_string();
     write_bid(&shell, &hash);
-    assert_eq!(shell.run(PROVE).code, 0);
+    assert_eq!(shell.zk(PROVE).code, 0);
     let held = verify(&shell, "--genesis net.toml --output json").json();
     assert_eq!(
         (&held["proved"], &held["network_compared"]),
@@ -173,7 +173,7 @@ fn corrupt_proof_or_key_is_rejected() {
     fs::write(shell.path("bid.key"), key).unwrap();
     let sentence = "bid.key is not the proving key of sealed-bid: the file is truncated";
     shell
-        .run(&format!("{PROVE} --force"))
+        .zk(&format!("{PROVE} --force"))
         .assert_error(74, sentence);
 }
 
@@ -183,7 +183,7 @@ fn witness_is_never_printed() {
     write_bid(&shell, &number(1));
     let path = shell.path("secret.json");
     fs::set_permissions(&path, Permissions::from_mode(0o640)).unwrap();
-    let run = shell.run(PROVE);
+    let run = shell.zk(PROVE);
     let warning = "other users can read secret.json; run: chmod 600 secret.json";
     assert!(run.stderr.contains(warning), "{run:?}");
     let witness = shell.read("secret.json");
@@ -194,20 +194,20 @@ fn witness_is_never_printed() {
         ("\"secret\"".to_owned(), "\"secert\"".to_owned()),
     ] {
         shell.write("secret.json", &witness.replace(&from, &to));
-        let run = shell.run(&format!("{PROVE} --force"));
+        let run = shell.zk(&format!("{PROVE} --force"));
         assert_eq!(run.code, 74, "{run:?}");
         assert!(!run.stderr.contains(AMOUNT), "{run:?}");
         assert!(!run.stderr.contains("07ffff"), "{run:?}");
     }
     shell.write("secret.json", &witness.replace(AMOUNT, "5000001"));
     let sentence = "secret.json does not prove bid.json: the bid is above its upper bound";
-    let run = shell.run(&format!("{PROVE} --force"));
+    let run = shell.zk(&format!("{PROVE} --force"));
     run.assert_error(1, sentence);
 }
 
 /// Returns the result of `zk prove` without a key.
 fn prove_without_key(shell: &Shell) -> Run {
-    shell.run("prove a.proof --claim claim.json --witness witness.json")
+    shell.zk("prove a.proof --claim claim.json --witness witness.json")
 }
 
 /// Sets up, proves and verifies the statement in the shell, only above scale 1, because that takes long.
@@ -216,12 +216,12 @@ fn verify_end_to_end(shell: &Shell, statement: &str) {
         return;
     }
     let line = format!("setup {statement} --key key --verifying-key vk.json");
-    assert_eq!(shell.run(&line).code, 0);
+    assert_eq!(shell.zk(&line).code, 0);
     let line = "prove whole.proof --claim claim.json --witness witness.json --key key";
-    let proved = shell.run(line);
+    let proved = shell.zk(line);
     assert_eq!(proved.code, 0, "{proved:?}");
     let line = "verify whole.proof --claim claim.json --verifying-key vk.json --chain-id dev-net";
-    assert!(shell.run(line).data().contains(statement));
+    assert!(shell.zk(line).data().contains(statement));
 }
 
 #[test]

@@ -135,5 +135,20 @@ pub(crate) fn draw(rng: &mut Rng, count: usize, has_amnesia: bool) -> Vec<Fault>
         Fault { from, until, kind }
     };
     let number = rng.within(0..=FAULT_COUNT_MAX);
-    (0..number).map(|_| fault(rng)).collect()
+    let mut faults: Vec<Fault> = (0..number).map(|_| fault(rng)).collect();
+    // A process that is cut off restarts at the height at which it has signed, instead of syncing it.
+    if let Some(first) = faults
+        .iter()
+        .find(|fault| matches!(fault.kind, Kind::Amnesia { .. }))
+        && rng.one_in(2)
+    {
+        faults.push(Fault {
+            from: first.from.saturating_sub(SPAN_MAX / 6),
+            until: (first.until + SPAN_MAX / 2).min(FAULTS_END),
+            kind: Kind::Partition {
+                group: 1 << amnesiac,
+            },
+        });
+    }
+    faults
 }

@@ -166,7 +166,7 @@ fn raft(own: Option<Address>) -> AnyEngine {
 
 #[test]
 fn raft_network_never_forks() {
-    // A follower signs only once at a height, so it is rarely caught without its log.
+    // A follower decides as soon as it has signed, so it is rarely caught without its log.
     check_coverage(
         sweep(|options| options.validators = 3, ConsensusKind::Raft, raft),
         1,

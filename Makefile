@@ -118,7 +118,7 @@ mirror: ## test copies of PostgreSQL tables, with crashes (needs PostgreSQL 15)
 	scripts/crate.sh test mirror mirror --run-ignored only
 
 .PHONY: chaos
-chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, a cluster and three sites, or of SYSTEMS (needs pgbench; four hours)
+chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, a participant, a cluster and three sites, or of SYSTEMS (needs pgbench; four hours)
 	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
 	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS) $(SYSTEMS)
 
@@ -170,7 +170,13 @@ bench-pgbench: ## run pgbench here and on PostgreSQL 15, alternately
 bench-cluster: ## measure durable writes of three members, and compare them with etcd (needs Go)
 	scripts/bench-cluster.sh
 
+.PHONY: bench-participant
+bench-participant: ## measure rates and failover of a participant with one and three members (needs psql, pgbench)
+	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
+	scripts/participant.py target/bin
+
 .PHONY: docs
+
 docs: ## build the book into docs/book
 	command -v mdbook >/dev/null || { printf '\n== Installing mdbook\n'; cargo install --locked mdbook; }
 	mdbook build docs
@@ -185,7 +191,7 @@ reproduce: ## build the packages twice from scratch, and compare their checksums
 	scripts/reproduce.sh
 
 .PHONY: container
-container: package ## build the container image, and run the tour of the README in it (needs podman)
+container: package ## build the container image, and run the tour of the README in it, and test the deployments (needs podman, helm, docker-compose)
 	scripts/container.sh "$$PYRALOG_TARGET/package"
 
 .PHONY: deny

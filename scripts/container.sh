@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds the image `pyralog` from the packages in FOLDER, and runs the tour of the README in it: container.sh FOLDER
+# Then tests the clusters of the chart, of the compose file and of the service with deployments.py.
 # CONTAINER_ENGINE=docker selects another engine than podman.
 set -euo pipefail
 
@@ -18,3 +19,8 @@ for expected in '^proved ' '^audit failed: 1 problem'; do
 done
 
 printf '\nThe image pyralog has %d MiB.\n' "$(($("${engine[@]}" image inspect --format '{{.Size}}' pyralog) >> 20))"
+
+programs=$(mktemp -d)
+trap 'rm -rf "$programs"' EXIT
+tar -C "$programs" --strip-components=1 -xzf "$folder"/pyralog-*.tar.gz
+scripts/deployments.py "$programs/bin"

@@ -148,6 +148,11 @@ impl ForkTree {
         }
     }
 
+    /// Empties the tree, and continues after a durable block.
+    pub(crate) fn reset(&mut self, base: Tip) {
+        *self = Self::new(base, ByteCount::new(self.bytes_max as u64));
+    }
+
     /// Returns the last final block.
     pub(crate) fn last_final(&self) -> &Tip {
         &self.last_final

@@ -85,6 +85,12 @@ impl<R: StateReader> Ledger<R> {
         self
     }
 
+    /// Drops all blocks that are not durable, and continues after `tip`, the last durable one.
+    pub fn reset(&mut self, tip: Tip, provable: Option<ProvableState>) {
+        self.forks.reset(tip);
+        self.provable = provable;
+    }
+
     /// Returns the genesis hash, which identifies the network.
     pub fn genesis(&self) -> GenesisHash {
         self.rules().genesis

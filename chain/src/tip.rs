@@ -4,10 +4,12 @@ use pyralog_genesis::Genesis;
 use pyralog_primitives::block::{Header, receipts_root};
 use pyralog_primitives::merkle::MerkleRoot;
 use pyralog_primitives::state::{AccountState, ChainState, StateKey};
+use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{Amount, BlockId, Height, Nonce, TimestampMs};
 use pyralog_tree::StateTree;
 
+use crate::ProvableState;
 use crate::membership;
 use crate::rules::Rules;
 
@@ -42,6 +44,27 @@ impl Tip {
             header: None,
             rules: Rules::of(genesis),
         }
+    }
+
+    /// Returns the tip after a final block that another member of the cluster has executed, and the state that its header
+    /// makes provable; `None` unless it is the next block, and its changes lead to its state root.
+    pub fn apply(&self, batch: &CommitBatch) -> Option<(Self, ProvableState)> {
+        let header = &batch.block.header;
+        let provable =
+            ProvableState::try_new(header.clone(), batch.certificate.clone(), self.tree.clone())?;
+        let mut tree = self.tree.clone();
+        tree.update(&batch.write_set.tree_changes());
+        let tip = Self {
+            block: header.id(),
+            height: header.height,
+            time: header.time,
+            receipts_root: receipts_root(&batch.receipts),
+            tree,
+            header: Some(header.clone()),
+            rules: self.rules.after(&batch.write_set),
+        };
+        (header.parent == self.block && tip.tree.root() == batch.state_root)
+            .then_some((tip, provable))
     }
 }
 

@@ -38,8 +38,7 @@ pub(crate) use auction::{AuctionCommand, BidArgs};
 pub(crate) use audit::AuditDatabase;
 pub(crate) use changes::FollowChanges;
 pub(crate) use cluster::{
-    AddMember, ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, IssueIds,
-    RemoveMember, Role,
+    ClusterCommand, ClusterDir, CreateCluster, CreateToken, DrainMember, FenceMembers, RemoveMember,
 };
 pub(crate) use db::DbCommand;
 pub(crate) use events::FollowEvents;

@@ -81,7 +81,7 @@ pub(crate) fn run(args: &Args, console: &Console) -> Result<Exit, CliError> {
             mirror::remove(args, context)?;
         }
         Command::Db(DbCommand::Multisite(verb)) => multisite::run(verb, context)?,
-        Command::Cluster(verb) => return cluster::run(verb, console),
+        Command::Cluster(verb) => return cluster::run(verb, context),
         Command::Node(NodeCommand::Status) => status::show(context)?,
         Command::Node(NodeCommand::Top(args)) => top::run(args, context)?,
         Command::Node(NodeCommand::Doctor(args)) => return doctor::run(args, context),

@@ -41,6 +41,19 @@ impl Context<'_> {
         home_directory(self.global.home.as_ref(), std::env::var_os).ok_or(CliError::NoHome)
     }
 
+    /// Returns the data directory of the node that started last.
+    pub(crate) fn last_data_dir(&self) -> Result<PathBuf, CliError> {
+        let path = self.home()?.join("data-dir");
+        if !path.exists() {
+            return Err(CliError::NoDataDir(path));
+        }
+        Ok(
+            String::from_utf8_lossy(&files::read(&path, SQL_ENDPOINT_BYTES_MAX)?)
+                .trim_end_matches('\n')
+                .into(),
+        )
+    }
+
     pub(crate) fn keyring(&self) -> Result<Keyring, CliError> {
         Ok(Keyring::new(&self.home()?))
     }

@@ -127,10 +127,8 @@ pub(crate) enum CliError {
     NotConverged,
     #[error("invalid counter '{0}': expected TABLE.COLUMN, with TABLE spelled as in --table")]
     MultisiteCounter(String),
-    #[error("cannot get ids: {0}")]
-    Ids(#[from] pyralog_obelisk::ClientError),
-    #[error("cannot resolve {0}; expected a host and a port, such as 10.0.0.1:7070")]
-    UnknownHost(String),
+    #[error(transparent)]
+    Fence(#[from] pyralog_members::FenceError),
     #[error(transparent)]
     MemberDir(#[from] pyralog_members::MemberDirError),
     #[error(transparent)]
@@ -305,8 +303,10 @@ pub(crate) enum CliError {
     OtherDocument { digest: Hash },
     #[error(transparent)]
     Proof(#[from] ProofFileError),
-    #[error("{} is not a member directory; pass the data directory of a Pyramid member or validator, or create one with pyralog cluster create", .0.display())]
+    #[error("{} belongs to no cluster; pass the --data-dir of a member, or let its node grow with pyralog cluster token", .0.display())]
     NoMember(PathBuf),
+    #[error("no node has started with this home directory: {} does not exist; start one, or pass --data-dir", .0.display())]
+    NoDataDir(PathBuf),
     #[error(transparent)]
     ChangeCluster(#[from] pyralog_members::ChangeClusterError),
     #[error(transparent)]

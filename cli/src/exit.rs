@@ -16,7 +16,6 @@ impl CommandError for CliError {
             | Self::NeedsConfirmation
             | Self::KeyArgument(_)
             | Self::AmbiguousGuard { .. }
-            | Self::UnknownHost(_)
             | Self::MultisiteCounter(_)
             | Self::MembershipWithWork
             | Self::SharedProofOptions
@@ -92,8 +91,9 @@ impl CommandError for CliError {
             | Self::Proof(_)
             | Self::Monitor(_)
             | Self::NoMember(_)
+            | Self::NoDataDir(_)
             | Self::ChangeCluster(_)
-            | Self::Ids(_)
+            | Self::Fence(_)
             | Self::LogFull(_)
             | Self::NotCosigned { .. }
             | Self::Multisite(_)

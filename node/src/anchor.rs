@@ -15,7 +15,7 @@
 //!
 //! Failure model: a run that fails changes nothing, or leaves a longer journal, from which the next one
 //! continues. If the database was restored from an old backup, the journal has records that the
-//! database lacks. The service then anchors nothing, and says so.
+//! database lacks, and the service opens a fork of the journal. For any other difference it anchors nothing, and says so.
 
 mod run;
 
@@ -126,8 +126,8 @@ pub(crate) enum AnchoringError {
     },
     /// The database does not have the records of the journal.
     #[error(
-        "the journal '{journal}' commits to {anchored} records, of which this database lacks some: it was \
-         restored from an old backup, or changed; restore a newer one, or move the rows to a new database with pg_dump"
+        "the journal '{journal}' commits to {anchored} records, of which this database lacks some: it is \
+         an old copy, or was changed; use the current one, or continue this one in a new journal: pyralog-node data restore"
     )]
     OtherHistory {
         /// Name of the journal.
@@ -166,7 +166,6 @@ impl From<ClientError> for AnchoringError {
 struct Chain {
     client: PuzzleSolvingClient<HttpClient>,
     settings: AnchorSettings,
-    journal: Name,
 }
 
 /// Anchors the record log until the future is dropped. Returns only if the URL of the node is invalid.
@@ -182,13 +181,9 @@ pub(crate) async fn run(mut service: AnchorService, settings: AnchorSettings) {
         }
     };
     let interval = settings.interval;
-    let chain = Chain {
-        client,
-        journal: Anchor::journal_name(service.cluster()),
-        settings,
-    };
+    let chain = Chain { client, settings };
     let keeper = chain.settings.keeper.public_key().address();
-    info!(journal = %chain.journal, %keeper, "the chain anchors the database");
+    info!(journal = %Anchor::journal_name(service.cluster()), %keeper, "the chain anchors the database");
     let mut last_error = String::new();
     loop {
         service.next_run(interval).await;

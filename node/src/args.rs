@@ -26,11 +26,13 @@ const CLUSTER: &str = "Joining a cluster";
     version,
     arg_required_else_help = true,
     group(ArgGroup::new("network").args(["dev", "genesis"])),
+    group(ArgGroup::new("chain").args(["genesis", "join"]).multiple(true)),
     after_help = "\
 Examples:
   pyralog-node --dev                          funded development network
   pyralog-node --role pyramid                 SQL database without a network
-  pyralog-node --genesis net.toml --role network,pyramid
+  pyralog-node --genesis net.toml             full node with an SQL database
+  pyralog-node --join TOKEN                   further member of its cluster
   pyralog-node --genesis net.toml --validator-key alice \\
     --password-file alice.password
   pyralog-node --dev --with-unused-ports --home /tmp/try
@@ -67,23 +69,21 @@ pub struct Args {
     /// Directory with the configuration and all data of this node [default: HOME/CHAIN, or HOME/standalone without a network]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Run these parts: network (chain, peers, RPC), pyramid (SQL database), obelisk (ID service) [default: network; with --dev also pyramid]
+    /// Run these parts: network (chain, peers, RPC), pyramid (SQL database), obelisk (ID service) [default: all]
     #[arg(long, value_name = "ROLE,…", value_delimiter = ',', value_parser = ["network", "pyramid", "obelisk"], hide_possible_values = true)]
     pub(crate) role: Vec<String>,
-    /// At the first start, join the cluster of the Pyramid member with this peer address
-    #[arg(long, help_heading = CLUSTER, value_name = "HOST:PORT", requires = "token_file")]
+    /// Join a cluster with a token of `pyralog cluster token`, or with a file that has it. The token selects the network,
+    /// the roles and the validator key; later starts need it only for that
+    #[arg(long, help_heading = CLUSTER, value_name = "TOKEN", group = "keys")]
     pub(crate) join: Option<String>,
-    /// Read a token of `pyralog cluster token` from FILE
-    #[arg(long, help_heading = CLUSTER, value_name = "FILE", requires = "join")]
-    pub(crate) token_file: Option<PathBuf>,
-    /// Join as a Pyramid member with these addresses, for clients and for other members
+    /// Join with these addresses, for clients and for other members [default: database.listen, and port 26659 of this machine]
     #[arg(long, help_heading = CLUSTER, value_name = "HOST:PORT,HOST:PORT", requires = "join")]
     pub(crate) member: Option<MemberAddresses>,
-    /// Validate with this key from HOME/keys
+    /// Validate with this key from HOME/keys; the members of a cluster take turns
     #[arg(long, help_heading = NETWORK, value_name = "NAME", conflicts_with = "dev", group = "keys")]
     pub(crate) validator_key: Option<String>,
     /// Validate with the key of the pyralog-signer at this address
-    #[arg(long, help_heading = NETWORK, value_name = "IP:PORT", conflicts_with_all = ["dev", "validator_key", "failover"], requires = "signer_token_file")]
+    #[arg(long, help_heading = NETWORK, value_name = "IP:PORT", conflicts_with_all = ["dev", "validator_key"], requires = "signer_token_file")]
     pub(crate) signer: Option<SocketAddr>,
     /// Read the token of the signer from the first line of FILE
     #[arg(long, help_heading = NETWORK, value_name = "FILE", requires = "signer")]
@@ -94,12 +94,8 @@ pub struct Args {
     /// Read the password of the keys from the first line of FILE
     #[arg(long, help_heading = NETWORK, value_name = "FILE", requires = "keys")]
     pub(crate) password_file: Option<PathBuf>,
-    /// Run one validator on several machines: the leader signs, and another member takes over if it fails. DIR is
-    /// a member directory from `pyralog cluster create`
-    #[arg(long, help_heading = NETWORK, value_name = "DIR", requires = "validator_key")]
-    pub(crate) failover: Option<PathBuf>,
     /// Mine on N threads; with 0, only serve jobs to external miners
-    #[arg(long, help_heading = NETWORK, value_name = "N", requires_all = ["mine_to", "genesis"], value_parser = clap::value_parser!(u16).range(0..=1024))]
+    #[arg(long, help_heading = NETWORK, value_name = "N", requires_all = ["mine_to", "chain"], value_parser = clap::value_parser!(u16).range(0..=1024))]
     pub(crate) mine: Option<u16>,
     /// Pay the rewards of mined blocks to this account
     #[arg(long, help_heading = NETWORK, value_name = "ADDRESS", requires = "mine")]
@@ -108,13 +104,13 @@ pub struct Args {
     #[arg(long, help_heading = NETWORK, value_name = "HASHES", requires = "mine")]
     pub(crate) mine_rate_max: Option<NonZeroU64>,
     /// Ignore the upgrade that governance has scheduled for this height; all operators must agree on that, and pass it at each start
-    #[arg(long, help_heading = NETWORK, value_name = "HEIGHT", requires = "genesis")]
+    #[arg(long, help_heading = NETWORK, value_name = "HEIGHT", requires = "chain")]
     pub(crate) skip_upgrade: Option<Height>,
     /// Decide this height again, without its rounds up to ROUND, after they have decided an invalid block; all operators must agree on that
-    #[arg(long, help_heading = NETWORK, value_name = "HEIGHT:ROUND", requires = "genesis")]
+    #[arg(long, help_heading = NETWORK, value_name = "HEIGHT:ROUND", requires = "chain")]
     pub(crate) discard_rounds: Option<DiscardedRounds>,
     /// Under pos-pow-fallback, trust the mined blocks up to this one, although the node has not seen the validators stall
-    #[arg(long, help_heading = NETWORK, value_name = "ID", requires = "genesis")]
+    #[arg(long, help_heading = NETWORK, value_name = "ID", requires = "chain")]
     pub(crate) fallback_checkpoint: Option<BlockId>,
     /// Override a setting, such as rpc.listen=0.0.0.0:26657
     #[arg(long, global = true, value_name = "KEY=VALUE", action = ArgAction::Append)]

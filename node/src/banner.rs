@@ -25,8 +25,10 @@ pub(crate) struct Banner<'a> {
     pub(crate) home: &'a Home,
     pub(crate) spec: Option<&'a ChainSpec>,
     pub(crate) validator: Option<Address>,
-    /// Whether another machine signs for the validator.
-    pub(crate) is_standby: bool,
+    /// Whether the node has a validator key that may not sign yet.
+    pub(crate) is_recovering: bool,
+    /// Number of the node in its cluster.
+    pub(crate) member: Option<u16>,
 }
 
 impl Banner<'_> {
@@ -38,6 +40,7 @@ impl Banner<'_> {
             let head = network.feed.head();
             let p2p = match network.p2p {
                 Some(address) => address.to_string(),
+
                 None if network.is_under_cometbft => {
                     "none (CometBFT connects the nodes)".to_owned()
                 }
@@ -72,11 +75,8 @@ impl Banner<'_> {
             ),
         ]);
         rows.extend(
-            database.and_then(|database| Some(("cluster", format!("member {}", database.member?)))),
-        );
-        rows.extend(
-            node.obelisk
-                .map(|address| ("ids", format!("pyralog cluster ids {address}"))),
+            self.member
+                .map(|number| ("cluster", format!("member {number}"))),
         );
         if let Some(Network { console, rpc, .. }) = &node.network {
             rows.extend([
@@ -104,11 +104,12 @@ impl Banner<'_> {
     /// Describes the part of the node in consensus.
     fn role(&self, network: &Network, spec: &ChainSpec) -> String {
         let role = match self.validator {
-            Some(address) => format!("validator {address}"),
-            None if network.is_under_cometbft => "ABCI application of CometBFT".to_owned(),
-            None if self.is_standby => {
-                "standby: another machine signs for the validator".to_owned()
+            Some(address) if self.member.is_some() => {
+                format!("validator {address}, in turn with the other members")
             }
+            Some(address) => format!("validator {address}"),
+            None if self.is_recovering => "full node until the recovery ends".to_owned(),
+            None if network.is_under_cometbft => "ABCI application of CometBFT".to_owned(),
             None => "full node (no --validator-key)".to_owned(),
         };
         match (spec.mining.map(|mining| mining.recipient), self.validator) {

@@ -1,6 +1,7 @@
 //! `pyralog-node data`: works on the data directory of a node that is stopped.
 
 mod audit;
+mod recover;
 mod state_sync;
 
 use std::collections::BTreeMap;
@@ -23,7 +24,6 @@ use self::audit::TamperRow;
 use self::state_sync::{SnapshotError, StateSyncArgs};
 use crate::args::Args;
 use crate::error::NodeError;
-use crate::home::OBELISK;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct DataArgs {
@@ -54,11 +54,22 @@ Examples:
     Backup(CopyDatabase),
     /// Restore a backup into a data directory without a database, and verify it
     #[command(after_help = "\
-Transactions that were committed after the backup are lost.
+Transactions that were committed after the backup are lost. If some of them were
+anchored, the database continues in a fork of its journal, which proofs and audits
+show. To replicate it, grow the new node with `pyralog cluster token`.
 
 Examples:
   pyralog-node data restore ./backup-1 ./data")]
     Restore(CopyDatabase),
+    /// Make the last member of a cluster a single node, after a majority is lost for good
+    #[command(after_help = "\
+Keeps all that this member has received; of several survivors, use the one that was
+least behind. Its validator signs nothing until `pyralog cluster fence`. Then grow the
+node again with `pyralog cluster token`.
+
+Examples:
+  pyralog-node data recover ./data")]
+    Recover(DatabaseDir),
     /// Accept the clock after a long pause
     #[command(after_help = "\
 If the last transaction was more than 30 days ago, the clock may be wrong, and
@@ -114,6 +125,20 @@ pub enum DataError {
     NoDatabase(PathBuf),
     #[error("{} belongs to a member of a cluster, which must not get older rows; restore into a new directory", .0.display())]
     Member(PathBuf),
+    #[error("{} is not the directory of a member with data; name the data directory of the survivor", .0.display())]
+    NoMember(PathBuf),
+    #[error(
+        "member {0} still runs; if a majority does, remove the lost members with pyralog cluster remove, or else stop all survivors first"
+    )]
+    MemberRuns(u16),
+    #[error(
+        "member {0} has not received the data of its cluster; recover another member, or restore a backup"
+    )]
+    NoCopy(u16),
+    #[error(
+        "other members have archived these files without this one, so ERASE would not reach them; delete them, or move them elsewhere, and repeat the command:\n{0}"
+    )]
+    UnlistedFiles(String),
     #[error("{} exists already; move it away, or choose another directory", .0.display())]
     HasRows(PathBuf),
     #[error("cannot create {}: {source}", path.display())]
@@ -193,6 +218,7 @@ pub(crate) fn run(args: &Args, data: &DataArgs, console: &Console) -> Result<Exi
         DataCommand::Verify(dir) => verify(dir, console)?,
         DataCommand::Backup(dirs) => copy(dirs, console, "backup complete and verified")?,
         DataCommand::Restore(dirs) => copy(dirs, console, "database restored and verified")?,
+        DataCommand::Recover(dir) => recover::run(&dir.dir, console)?,
         DataCommand::AcceptClock(dir) => accept_clock(&dir.dir, console)?,
         DataCommand::Audit(command) => return audit::run(args, command, console),
         DataCommand::Tamper(row) => audit::tamper(row, console)?,
@@ -211,19 +237,15 @@ fn open(dir: &Path) -> Result<Pyramid, DataError> {
     })
 }
 
-/// Accepts the clock for the ID services of the database and of the role `obelisk`.
+/// Accepts the clock for the ID service.
 fn accept_clock(dir: &Path, console: &Console) -> Result<(), DataError> {
-    let mut has_service = false;
-    for ids in [IDS, OBELISK].map(|name| dir.join(name)) {
-        if let Some(worker) = Obelisk::find_worker(&ids)? {
-            let obelisk = Obelisk::open(&ids, worker, Box::new(SystemClock))?;
-            obelisk.accept_clock();
-            // The next id makes it durable.
-            futures::executor::block_on(obelisk.issue_scarab_ids(BatchSize::ONE))?;
-            has_service = true;
-        }
-    }
-    if !has_service && !dir.join(ROWS).exists() {
+    let ids = dir.join(IDS);
+    if let Some(worker) = Obelisk::find_worker(&ids)? {
+        let obelisk = Obelisk::open(&ids, worker, Box::new(SystemClock))?;
+        obelisk.accept_clock();
+        // The next id makes it durable.
+        futures::executor::block_on(obelisk.issue_scarab_ids(BatchSize::ONE))?;
+    } else if !dir.join(ROWS).exists() {
         return Err(DataError::NoDatabase(dir.to_owned()));
     }
     console.info("clock accepted");

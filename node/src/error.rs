@@ -41,7 +41,7 @@ pub enum NodeError {
     /// The data directory has the layout of an earlier version.
     #[error("the folder database in {} has the layout of an earlier version; move its content one level up, and delete it", .0.display())]
     OldLayout(PathBuf),
-    /// A Pyramid or Obelisk member cannot start or continue.
+    /// A member cannot start or continue.
     #[error(transparent)]
     Role(#[from] RoleError),
     /// A `data` command has failed.
@@ -137,13 +137,6 @@ pub enum NodeError {
     /// The write-ahead logs or the signing guard cannot be opened.
     #[error("cannot open the consensus data: {0}")]
     ConsensusData(#[from] ConsensusDataError),
-    /// The cluster of the validator cannot be joined.
-    #[error(transparent)]
-    Failover(#[from] pyralog_failover::FailoverError),
-    /// The replicated write-ahead logs or signing guard cannot be opened, for example because another member has
-    /// taken over meanwhile.
-    #[error("cannot take over the validator: {0}")]
-    ReplicatedConsensusData(ConsensusDataError),
     /// The command line does not suit the consensus.
     #[error("the consensus '{kind}' {problem}")]
     WrongConsensus {
@@ -318,9 +311,7 @@ impl CommandError for NodeError {
             | Self::NotAValidator { .. }
             | Self::FileLimitTooLow { .. }
             | Self::Mempool(_) => Exit::Config,
-            Self::Failover(_)
-            | Self::ReplicatedConsensusData(_)
-            | Self::File(_)
+            Self::File(_)
             | Self::Signer(_)
             | Self::Listen { .. }
             | Self::ListenFlag { .. }

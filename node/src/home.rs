@@ -4,6 +4,7 @@
 //! HOME/keys/NAME.json      keys of accounts and validators, managed by the CLI
 //! HOME/endpoint            RPC address of the node that started last
 //! HOME/sql-endpoint        address of the SQL database of the node that started last
+//! HOME/data-dir            data directory of the node that started last
 //! HOME/admin-token         authorizes administration; new at each start
 //! HOME/guard/              signing guard of the validator key; never delete or copy it
 //! DATA/config.toml         configuration
@@ -15,8 +16,8 @@
 //! DATA/rows/, DATA/ids/    SQL database, and its ID service
 //! DATA/login-secret        keeps failed logins from revealing which roles exist
 //! DATA/keeper.key          key that pays for the anchors of the database; created when it is needed
-//! DATA/cluster.toml, DATA/member.key, DATA/raft/    member of a cluster
-//! DATA/obelisk/            ID service of the role `obelisk`
+//! DATA/cluster.toml, DATA/member.key, DATA/raft*/   member of a cluster
+//! DATA/recovery.toml, DATA/recovered/               validator of a lost cluster, until it may sign again
 //! ```
 //!
 //! `DATA` is `--data-dir`, else `HOME/CHAIN`, or `HOME/standalone` without a network. Further instances append `-N`.
@@ -38,8 +39,6 @@ use crate::error::NodeError;
 
 /// Name of the data directory of a node without a network.
 pub(crate) const STANDALONE: &str = "standalone";
-/// Directory of the role `obelisk`.
-pub(crate) const OBELISK: &str = "obelisk";
 /// Files of which a data directory has at least one, unless it is empty.
 const MARKS: [&str; 4] = ["config.toml", "cluster.toml", "rows", "store"];
 
@@ -74,6 +73,15 @@ impl Home {
         })
     }
 
+    /// Returns the directories of a command that names only the data directory.
+    pub(crate) fn of_data(dir: &Path) -> Self {
+        Self {
+            directory: dir.to_owned(),
+            data: dir.to_owned(),
+            is_abci: false,
+        }
+    }
+
     pub(crate) fn config(&self) -> PathBuf {
         self.data.join("config.toml")
     }
@@ -99,6 +107,10 @@ impl Home {
         self.data.join("consensus")
     }
 
+    pub(crate) fn recovered(&self) -> PathBuf {
+        self.data.join("recovered")
+    }
+
     pub(crate) fn node_key(&self) -> PathBuf {
         self.data.join("node.key")
     }
@@ -117,6 +129,15 @@ impl Home {
 
     pub(crate) fn sql_endpoint(&self) -> PathBuf {
         self.directory.join("sql-endpoint")
+    }
+
+    /// Returns the file that names the data directory of the node that started last.
+    pub(crate) fn last_data_dir(&self) -> PathBuf {
+        self.directory.join("data-dir")
+    }
+
+    pub(crate) fn key_file(&self, name: &str) -> PathBuf {
+        self.directory.join("keys").join(format!("{name}.json"))
     }
 
     pub(crate) fn admin_token(&self) -> PathBuf {

@@ -8,6 +8,7 @@ use pyralog_config::{CONFIG_BYTES_MAX, Layers, LoadedConfig, Roles, Settings, co
 use pyralog_core::chain::{MinerSettings, ValidatorKey};
 use pyralog_core::development;
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
+use pyralog_members::Recovery;
 use pyralog_primitives::{BlockId, Height, SecretKey};
 use pyralog_sdk::{NodeClient, NodeEndpoint, NodeUrl};
 use pyralog_signer::{Endpoint, read_token, unlock_key};
@@ -15,12 +16,12 @@ use pyralog_signer::{Endpoint, read_token, unlock_key};
 use crate::args::{Args, Command};
 use crate::error::NodeError;
 use crate::home::{Home, read_text_if_exists, write_secret, write_text};
+use pyralog_members::MemberDir;
 use pyralog_signer::read_text;
 
-/// Defaults of development mode: a console, a database, no limits per client address, and no peers.
-const DEVELOPMENT_SETTINGS: [(&str, &str); 5] = [
+/// Defaults of development mode: a console, no limits per client address, and, as the last, no peers.
+const DEVELOPMENT_SETTINGS: [(&str, &str); 4] = [
     ("console.enabled", "true"),
-    ("node.roles", "network,pyramid"),
     ("rpc.rate_limit", "0"),
     ("rpc.connections_per_address_max", "0"),
     ("p2p.enabled", "false"),
@@ -81,6 +82,7 @@ pub(crate) fn check_consensus(
     args: &Args,
     genesis: &Genesis,
     has_app: bool,
+    is_member: bool,
 ) -> Result<(), NodeError> {
     let (consensus, has_key) = (genesis.consensus(), args.is_validator());
     let kind = consensus.kind();
@@ -93,10 +95,12 @@ pub(crate) fn check_consensus(
         "has no mining; remove --mine"
     } else if has_key && kind == ConsensusKind::Pow {
         "has no validators; remove --validator-key or --signer, and mine with --mine N --mine-to ADDRESS"
-    } else if has_key && kind == ConsensusKind::Zoned && args.failover.is_none() && !is_external {
-        "needs a cluster for each validator; create one with `pyralog cluster create`, and pass --failover DIR"
-    } else if kind.has_forks() && args.failover.is_some() {
-        "does not support failover; remove --failover"
+    } else if has_key && kind == ConsensusKind::Zoned && !is_member && !is_external {
+        "needs a cluster for each validator; create one with `pyralog cluster create`, and pass --data-dir DIR"
+    } else if is_member && is_external {
+        "cannot use ABCI in a cluster, which does not replicate the state of another program; run a node of its own"
+    } else if is_member && args.signer.is_some() {
+        "cannot use pyralog-signer in a cluster, whose members take turns to sign; use --validator-key"
     } else if kind.has_forks() && is_external {
         "does not support ABCI, which cannot undo a block"
     } else if args.discard_rounds.is_some() && matches!(args.command, Some(Command::Abci(_))) {
@@ -130,7 +134,12 @@ pub(crate) fn load_settings(args: &Args, home: &Home) -> Result<LoadedConfig, No
     let path = home.config();
     let mut layers = Layers::new();
     if args.dev {
-        layers = layers.dev(&DEVELOPMENT_SETTINGS);
+        // The members of a cluster are peers of each other, and a recovered one has no key yet.
+        let is_member = args.join.is_some()
+            || matches!(MemberDir::find(&home.data), Ok(Some(_)))
+            || home.data.join(Recovery::FILE).exists();
+        layers = layers
+            .dev(&DEVELOPMENT_SETTINGS[..DEVELOPMENT_SETTINGS.len() - usize::from(is_member)]);
     }
     if let Some(text) = read_text_if_exists(&path, CONFIG_BYTES_MAX)? {
         layers = layers.file(path, text);
@@ -157,9 +166,7 @@ pub(crate) fn check_roles(
     has_genesis: bool,
 ) -> Result<(), NodeError> {
     let Roles {
-        network,
-        pyramid,
-        obelisk,
+        network, pyramid, ..
     } = settings.node.roles;
     let is_abci = matches!(args.command, Some(Command::Abci(_)));
     let (mirror, multisite, anchor_node) = (
@@ -182,16 +189,6 @@ pub(crate) fn check_roles(
             args.network_flag().or(is_abci.then_some("abci")),
             network,
             "the role network",
-        ),
-        (
-            args.join.as_ref().map(|_| "--join"),
-            pyramid || obelisk,
-            "the role pyramid or obelisk",
-        ),
-        (
-            args.member.as_ref().map(|_| "--member"),
-            pyramid,
-            "the role pyramid",
         ),
         (
             anchor_node.as_ref().map(|_| "database.anchor_node"),

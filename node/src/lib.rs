@@ -3,11 +3,11 @@
 //! | step of a start | function | file |
 //! |---|---|---|
 //! | 1. read flags, `config.toml`, genesis and keys; start the log | `run_node` | `run.rs` |
-//! | 2. start the telemetry, and each role | `Node::start` | `node.rs` |
+//! | 2. in a cluster, start the member | `Member::start` | `cluster.rs` |
+//! | 3. start the telemetry, and each role | `Node::start` | `node.rs` |
 //! | `network`: the [chain](pyralog_core), peers and [RPC](pyralog_rpc) | `OpenNetwork::open`, `start` | `roles/network.rs` |
 //! | `pyramid`: the [database](pyralog_server), and its tasks: anchors, mirror, multi-site | `start` | `roles/pyramid.rs`, `tasks.rs` |
-//! | `obelisk`: the ID service | `start` | `roles/obelisk.rs` |
-//! | 3. wait for a signal or an error, and stop | `run_until_stopped` | `shutdown.rs` |
+//! | 4. wait for a signal or an error, and stop | `run_until_stopped` | `shutdown.rs` |
 //!
 //! The subcommands are in `data.rs`, `light.rs`, `sequencer.rs` and `abci.rs`.
 //!
@@ -22,6 +22,7 @@ mod anchor;
 mod args;
 mod banner;
 mod chain_tables;
+mod cluster;
 mod data;
 mod error;
 mod file_limits;
@@ -39,6 +40,7 @@ mod shared_chain;
 mod shutdown;
 mod tasks;
 mod ticker;
+mod validator;
 
 pub use abci::AbciError;
 pub use args::Args;

@@ -19,7 +19,7 @@ impl Purpose {
     pub(crate) const RPC: Self = Self("RPC", "rpc.listen");
     pub(crate) const METRICS: Self = Self("metrics and health", "metrics.listen");
     pub(crate) const DATABASE: Self = Self("SQL", "database.listen");
-    pub(crate) const OBELISK: Self = Self("ids", "obelisk.listen");
+
     pub(crate) const MEMBERS: Self = Self("other members", "cluster.listen");
     pub(crate) const CONSOLE: Self = Self("the console", "console.listen");
 }

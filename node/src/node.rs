@@ -6,6 +6,7 @@ use std::sync::Arc;
 use pyralog_config::{LoadedConfig, Origin, Settings};
 use pyralog_core::traces;
 use pyralog_genesis::Genesis;
+use pyralog_members::JoinToken;
 use pyralog_rpc::sql_metrics::database_check;
 use pyralog_server::{ServerError, ServerServices};
 use pyralog_telemetry::health::{Check, HealthReport};
@@ -16,13 +17,14 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::args::Args;
+use crate::cluster::{Member, member_error, recovery};
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, STANDALONE};
 use crate::listener::{Purpose, bind};
 use crate::roles::network::{Network, NetworkSetup, OpenNetwork};
-use crate::roles::obelisk;
-use crate::roles::pyramid::{self, OpenPyramid};
+
+use crate::roles::pyramid::OpenPyramid;
 use crate::tasks::{self, TaskProblems};
 
 /// Inputs of a node that all roles share.
@@ -35,6 +37,10 @@ pub(crate) struct NodeSetup<'a> {
     pub(crate) settings: Settings,
     pub(crate) genesis: Option<&'a Genesis>,
     pub(crate) files: FileLimits,
+    /// Token of `--join`.
+    pub(crate) token: Option<&'a JoinToken>,
+    /// `None` outside of a cluster.
+    pub(crate) member: Option<&'a Member>,
     /// Threads of the role `pyramid`.
     pub(crate) sql_runtime: Option<Handle>,
 }
@@ -89,16 +95,13 @@ pub(crate) struct Node {
     pub(crate) tasks: Tasks,
     pub(crate) network: Option<Network>,
     pub(crate) database: Option<RunningDatabase>,
-    /// Address of the role `obelisk`.
-    pub(crate) obelisk: Option<SocketAddr>,
     pub(crate) metrics: SocketAddr,
 }
 
 /// Database of a running node.
 pub(crate) struct RunningDatabase {
     pub(crate) address: SocketAddr,
-    /// Number in the cluster; `None` if the node has the only copy.
-    pub(crate) member: Option<u16>,
+    pub(crate) server: pyralog_server::ServerHandle,
     pub(crate) task: JoinHandle<Result<(), ServerError>>,
 }
 
@@ -129,7 +132,6 @@ impl Node {
         let (metrics_listener, metrics) = bind(settings.metrics.listen, Purpose::METRICS, false)?;
         let problems = TaskProblems::default();
         let database = if roles.pyramid {
-            pyramid::join(setup).await?;
             let mut services = ServerServices::default();
             if let Some(network) = &network {
                 network.add_services(&mut services.database);
@@ -144,18 +146,30 @@ impl Node {
         } else {
             None
         };
-        let obelisk = if roles.obelisk {
-            Some(obelisk::start(setup, &mut tasks).await?)
-        } else {
-            None
-        };
-
+        if let Some(member) = setup.member {
+            member.raft.complete_start().map_err(member_error)?;
+            tasks.spawn_until_stopped(
+                member
+                    .clone()
+                    .update_metrics(Arc::clone(&telemetry.metrics)),
+            );
+        }
+        telemetry
+            .metrics
+            .cluster
+            .set_recovering(recovery::check(&setup.home.data).is_some());
         let server = database.as_ref().map(OpenPyramid::handle);
-        let checked = server.clone();
+        let (checked, member, data) = (
+            server.clone(),
+            setup.member.cloned(),
+            setup.home.data.clone(),
+        );
         let checks: Arc<dyn Fn() -> Vec<Check> + Send + Sync> = Arc::new(move || {
             checked
                 .iter()
                 .map(database_check)
+                .chain(member.as_ref().map(Member::check))
+                .chain(recovery::check(&data))
                 .chain(problems.check())
                 .collect()
         });
@@ -166,7 +180,7 @@ impl Node {
             .transpose()?;
         let database = database.map(|database| RunningDatabase {
             address: database.address,
-            member: database.member,
+            server: database.handle(),
             task: database.serve(&telemetry, &mut tasks),
         });
         let health = network.as_ref().map(|network| Arc::clone(&network.health));
@@ -185,12 +199,28 @@ impl Node {
         if let Some(exporter) = exporter {
             tasks.running.spawn(exporter.run(tasks.stopped()));
         }
-        Ok(Self {
+        let mut node = Self {
             tasks,
             network,
             database,
-            obelisk,
             metrics,
-        })
+        };
+        if let Some(member) = setup.member {
+            node.announce_to_cluster(member);
+        }
+        Ok(node)
+    }
+
+    /// Gives the other members the addresses of this node, and connects to their nodes.
+    fn announce_to_cluster(&mut self, member: &Member) {
+        let network = self.network.as_ref();
+        member.raft.set_addresses(
+            self.database.as_ref().map(|database| database.address),
+            network.map(|network| network.rpc),
+        );
+        if let Some(swarm) = network.and_then(|network| network.swarm.as_ref()) {
+            self.tasks
+                .spawn_until_stopped(member.clone().connect_to_members(swarm.handle()));
+        }
     }
 }

@@ -1,23 +1,24 @@
 //! Runs the node from its command-line arguments to its exit.
 
 use std::io::{IsTerminal, Write};
-use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use pyralog_config::{LoadedConfig, LogFormat, Settings};
-use pyralog_core::chain::{ValidatorKey, retire_guard};
-use pyralog_failover::ValidatorMember;
-use pyralog_members::MemberDir;
+use pyralog_core::chain::ValidatorKey;
+use pyralog_members::{JoinToken, MemberDir};
+use pyralog_primitives::Address;
 use pyralog_safety::guard::guard_path;
 use pyralog_telemetry::logs::{self, Format, LogControl};
 use pyralog_terminal::{Console, Exit};
 use tokio::runtime;
-use tokio::time::{sleep, timeout};
 
 use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
+use crate::cluster::Member;
+use crate::cluster::growth::{self, Founder};
+use crate::cluster::join::accept_invitation;
+use crate::cluster::recovery;
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::{Home, write_text};
@@ -26,21 +27,19 @@ use crate::inputs::{
 };
 use crate::node::{Node, NodeSetup};
 use crate::progress::show_progress;
-use crate::roles::network::{ConsensusMode, NetworkSetup, Signing, guard_home};
+use crate::roles::network::{ConsensusMode, NetworkSetup, Signing};
 use crate::roles::{RoleError, pyramid};
 use crate::shutdown::{self, Signals, Watchdog, run_until_stopped};
 use crate::ticker::log_chain_status;
+use crate::validator::guard_home;
 use crate::{data, light, sequencer};
-
-/// Interval at which a member of a validator's cluster checks that it can continue. Too low: CPU time. Too high: it
-/// stops late after it was removed.
-const STANDBY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Number of threads for peer connections. They are separate from those of RPC, so that
 /// RPC load does not delay votes. Too high: each message wakes several threads.
 const P2P_THREAD_COUNT: usize = 1;
-/// Number of these threads with `--failover`. Too low: gossip delays the heartbeats of the cluster.
-const FAILOVER_P2P_THREAD_COUNT: usize = 2;
+/// Number of threads for the Raft groups of a member. Too low: one group delays the heartbeats of the others. Too high: each message
+/// wakes several threads.
+const RAFT_THREAD_COUNT: usize = 2;
 
 /// Executes the command line; returns when the node has stopped.
 pub fn run(args: &Args, console: &Console) -> Result<Exit, NodeError> {
@@ -49,7 +48,13 @@ pub fn run(args: &Args, console: &Console) -> Result<Exit, NodeError> {
         Some(Command::Data(data)) => return data::run(args, data, console),
         Some(Command::Light(light)) => light::run(args, light, console)?,
         Some(Command::Sequencer(sequencer)) => sequencer::run(args, sequencer, console)?,
-        Some(Command::Config(_) | Command::Abci(_)) | None => run_node(args)?,
+        Some(Command::Config(_) | Command::Abci(_)) | None => match &args.join {
+            Some(text) => {
+                let (args, token) = accept_invitation(text)?;
+                run_node(&args, Some(&token))?;
+            }
+            None => run_node(args, None)?,
+        },
     }
     Ok(Exit::Ok)
 }
@@ -58,12 +63,14 @@ pub fn run(args: &Args, console: &Console) -> Result<Exit, NodeError> {
 struct Participant<'a> {
     spec: ChainSpec,
     key: Option<ValidatorKey>,
+    /// Address of a recovered validator that may not sign yet.
+    waiting: Option<Address>,
     /// Set if `CometBFT` drives the ledger.
     abci: Option<&'a AbciArgs>,
 }
 
 /// Runs a node, or shows its configuration.
-fn run_node(args: &Args) -> Result<(), NodeError> {
+fn run_node(args: &Args, token: Option<&JoinToken>) -> Result<(), NodeError> {
     let spec = ChainSpec::find(args)?;
     let genesis = spec.as_ref().map(|spec| &spec.genesis);
     let home = Home::of(args, genesis.map(pyralog_genesis::Genesis::chain_id))?;
@@ -75,25 +82,24 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         return Ok(());
     }
     let roles = settings.node.roles;
-    let participant = spec
+    // Before anything is written into a wrong directory.
+    let is_member = MemberDir::find(&home.data)
+        .map_err(RoleError::Dir)?
+        .is_some()
+        || token.is_some();
+    let mut participant = spec
         .clone()
         .filter(|_| roles.network)
-        .map(|spec| Participant::new(args, &home, spec, &settings))
+        .map(|spec| Participant::new(args, &home, spec, &settings, is_member))
         .transpose()?;
-    if let Some(Participant {
-        spec,
-        key,
-        abci:
-            Some(AbciArgs {
-                command: Some(AbciCommand::Init { dir }),
-                ..
-            }),
-    }) = &participant
+    if let Some(participant) = &participant
+        && let Some(AbciCommand::Init { dir }) =
+            participant.abci.and_then(|abci| abci.command.as_ref())
     {
         abci::init_home(
             dir,
-            &spec.genesis,
-            key.as_ref().and_then(ValidatorKey::local),
+            &participant.spec.genesis,
+            participant.key.as_ref().and_then(ValidatorKey::local),
         )?;
         print_text(&format!(
             "wrote {0}; next: cometbft init --home {0}\n",
@@ -101,25 +107,33 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         ));
         return Ok(());
     }
-    // Before anything is written into a wrong directory.
-    MemberDir::find(&home.data).map_err(RoleError::Dir)?;
     home.check_layout(args)?;
     write_files(&home, spec.as_ref())?;
     let _lock = home.lock()?;
+    if let Some(participant) = &mut participant
+        && recovery::is_pending(&home)?
+    {
+        participant.waiting = participant.key.take().map(|key| key.public_key().address());
+    }
     let log = start_log(args, &loaded)?;
     let files = apply_file_limits(&mut settings)?;
     // Dropped last, because the shutdown may hang until everything else is dropped.
     let mut watch =
         shutdown::start_watchdog().map_err(NodeError::io("start", "the watch".as_ref()))?;
-    let p2p_thread_count = match args.failover {
-        Some(_) => FAILOVER_P2P_THREAD_COUNT,
-        None => P2P_THREAD_COUNT,
-    };
     let p2p_runtime = start_runtime(
         runtime::Builder::new_multi_thread()
-            .worker_threads(p2p_thread_count)
+            .worker_threads(P2P_THREAD_COUNT)
             .thread_name("p2p"),
     )?;
+    let raft_runtime = is_member
+        .then(|| {
+            start_runtime(
+                runtime::Builder::new_multi_thread()
+                    .worker_threads(RAFT_THREAD_COUNT)
+                    .thread_name("raft"),
+            )
+        })
+        .transpose()?;
     let runtime = start_runtime(&mut runtime::Builder::new_multi_thread())?;
     let sql_runtime = roles
         .pyramid
@@ -132,29 +146,26 @@ fn run_node(args: &Args) -> Result<(), NodeError> {
         settings,
         genesis,
         files,
+        token,
+        member: None,
         sql_runtime: sql_runtime.as_ref().map(|runtime| runtime.handle().clone()),
     };
-    let ended = runtime.block_on(async {
-        let signals = Signals::new().map_err(NodeError::io("listen for", "signals".as_ref()))?;
-        let failover = join_cluster(args, p2p_runtime.handle()).await?;
-        let process = Process {
-            setup,
-            participant,
-            failover: failover.as_ref(),
-            p2p_runtime: p2p_runtime.handle(),
-            log,
-        };
-        let served = Box::pin(process.serve(signals, &mut watch)).await;
-        if let Some(member) = failover {
-            member.stop().await;
-        }
-        served
-    });
-    if let Some(runtime) = sql_runtime {
+    let process = Process {
+        setup,
+        participant,
+        p2p_runtime: p2p_runtime.handle(),
+        raft_runtime: raft_runtime.as_ref().unwrap_or(&runtime).handle(),
+        log,
+    };
+    let ended = runtime.block_on(process.run(&mut watch));
+    for runtime in [sql_runtime, raft_runtime].into_iter().flatten() {
         // A query that does not react must not keep the process.
         runtime.shutdown_background();
     }
-    ended
+    if ended? == End::Restart {
+        return Err(growth::restart());
+    }
+    Ok(())
 }
 
 pub(crate) fn start_runtime(builder: &mut runtime::Builder) -> Result<runtime::Runtime, NodeError> {
@@ -171,9 +182,10 @@ impl<'a> Participant<'a> {
         home: &Home,
         mut spec: ChainSpec,
         settings: &Settings,
+        is_member: bool,
     ) -> Result<Self, NodeError> {
         let has_app = abci::app_address(&settings.consensus)?.is_some();
-        check_consensus(args, &spec.genesis, has_app)?;
+        check_consensus(args, &spec.genesis, has_app, is_member)?;
         let key = validator_key(args, home, &spec.genesis, has_app)?;
         spec.account_key = account_key(args, home)?;
         let abci = match &args.command {
@@ -192,153 +204,184 @@ impl<'a> Participant<'a> {
             Some(Command::Abci(abci)) => Some(abci),
             _ => None,
         };
-        Ok(Self { spec, key, abci })
+        Ok(Self {
+            spec,
+            key,
+            waiting: None,
+            abci,
+        })
     }
 }
 
-/// Everything that outlasts a node, which starts again when its machine takes over a validator.
+/// Step after the roles of a node have stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    Exit,
+    /// The node has become a member, has received a snapshot of the chain, or may sign again.
+    Restart,
+}
+
+/// Everything that outlasts the roles of a node.
 struct Process<'a> {
     setup: NodeSetup<'a>,
     participant: Option<Participant<'a>>,
-    failover: Option<&'a ValidatorMember>,
     p2p_runtime: &'a runtime::Handle,
+    raft_runtime: &'a runtime::Handle,
     log: LogControl,
 }
 
 impl Process<'_> {
+    /// Runs the member, if the node is one, and the roles.
+    async fn run(self, watch: &mut Watchdog) -> Result<End, NodeError> {
+        let signals = Signals::new().map_err(NodeError::io("listen for", "signals".as_ref()))?;
+        let participant = self.participant.as_ref();
+        let can_sign = participant.is_some_and(|participant| participant.key.is_some());
+        let member = Member::start(
+            &self.setup,
+            participant.map(|participant| &participant.spec),
+            can_sign,
+            self.raft_runtime,
+        )
+        .await?;
+        let process = Process {
+            setup: NodeSetup {
+                member: member.as_ref(),
+                ..self.setup
+            },
+            ..self
+        };
+        let served = Box::pin(process.serve(signals, watch)).await;
+        if let Some(member) = member {
+            member.stop().await;
+        }
+        served
+    }
+
+    /// Shows the progress of the chain, if the node has one, in the log and the status line.
+    fn report_progress(&self, node: &mut Node) {
+        let Some(network) = &node.network else {
+            return;
+        };
+        let (feed, syncing, tasks) = (&network.feed, &network.syncing, &mut node.tasks);
+        let line =
+            has_status_line(self.setup.args, self.setup.loaded).then(|| self.log.status_line());
+        tasks.running.spawn(log_chain_status(
+            Arc::clone(feed),
+            network.pool.clone(),
+            Arc::clone(syncing),
+            tasks.stop.subscribe(),
+        ));
+        tasks.running.spawn(show_progress(
+            Arc::clone(feed),
+            Arc::clone(syncing),
+            line,
+            tasks.stop.subscribe(),
+        ));
+    }
+
     /// Runs the node until a signal or an error stops it.
-    async fn serve(self, mut signals: Signals, watch: &mut Watchdog) -> Result<(), NodeError> {
-        let (args, home) = (self.setup.args, self.setup.home);
-        loop {
-            let is_standby = self.failover.is_some_and(|member| !member.leads());
-            let disks = match self.failover {
-                Some(member) if !is_standby => Some(member.take_over().await?),
-                _ => None,
-            };
-            let (mut network, mut validator, mut guard) = (None, None, None);
-            if let Some(Participant { spec, key, abci }) = &self.participant {
-                let address = key.as_ref().map(|key| key.public_key().address());
-                guard = address.map(|address| {
-                    guard_path(guard_home(spec, home), spec.genesis.hash(), address)
-                });
-                validator = address.filter(|_| !is_standby && abci.is_none());
-                let consensus = match abci {
-                    Some(abci) => tokio::select! {
-                        cometbft = abci::accept_cometbft(abci, &spec.genesis, home) => ConsensusMode::CometBft(Box::new(cometbft?)),
-                        _ = signals.next_stop_signal() => return Ok(()),
-                    },
-                    None => ConsensusMode::BuiltIn(Box::new(Signing {
-                        key: key.clone().filter(|_| !is_standby),
-                        disks,
-                    })),
-                };
-                network = Some(NetworkSetup {
-                    spec: spec.clone(),
-                    consensus,
-                    p2p_runtime: self.p2p_runtime,
-                });
+    async fn serve(self, mut signals: Signals, watch: &mut Watchdog) -> Result<End, NodeError> {
+        let (args, home, member) = (self.setup.args, self.setup.home, self.setup.member);
+        let (mut network, mut validator, mut guard) = (None, None, None);
+        if let Some(member) = member.filter(|_| self.setup.token.is_some()) {
+            tokio::select! {
+                () = member.wait_for_chain() => {}
+                ended = member.watch(None) => return ended,
+                _ = signals.next_stop_signal() => return Ok(End::Exit),
             }
-            let node = Node::start(&self.setup, network).await;
-            let mut node = node.map_err(|error| start_error(error, self.failover.is_some()))?;
-            publish_addresses(home, &node)?;
-            let spec = self
+        }
+        if let Some(Participant {
+            spec,
+            key,
+            waiting,
+            abci,
+        }) = &self.participant
+        {
+            let address = key.as_ref().map(|key| key.public_key().address());
+            guard = address
+                .or(*waiting)
+                .map(|address| guard_path(guard_home(spec, home), spec.genesis.hash(), address));
+            validator = address.filter(|_| abci.is_none());
+            let consensus = match abci {
+                Some(abci) => tokio::select! {
+                    cometbft = abci::accept_cometbft(abci, &spec.genesis, home) => ConsensusMode::CometBft(Box::new(cometbft?)),
+                    _ = signals.next_stop_signal() => return Ok(End::Exit),
+                },
+                None => ConsensusMode::BuiltIn(Box::new(Signing {
+                    key: key.clone(),
+                    member: member.cloned(),
+                })),
+            };
+            network = Some(NetworkSetup {
+                spec: spec.clone(),
+                consensus,
+                p2p_runtime: self.p2p_runtime,
+            });
+        }
+        let mut node = Node::start(&self.setup, network).await?;
+        publish_addresses(home, &node)?;
+        let banner = Banner {
+            node: &node,
+            home,
+            spec: self
                 .participant
                 .as_ref()
-                .map(|participant| &participant.spec);
-            print_text(
-                &Banner {
-                    node: &node,
-                    home,
-                    spec,
-                    validator,
-                    is_standby,
-                }
-                .text(),
-            );
-            if let Some(network) = &node.network {
-                if args.dev {
-                    print_text(&development_text());
-                }
-                let (feed, syncing, tasks) = (&network.feed, &network.syncing, &mut node.tasks);
-                let line = has_status_line(args, self.setup.loaded).then(|| self.log.status_line());
-                tasks.running.spawn(log_chain_status(
-                    Arc::clone(feed),
-                    network.pool.clone(),
-                    Arc::clone(syncing),
-                    tasks.stop.subscribe(),
-                ));
-                tasks.running.spawn(show_progress(
-                    Arc::clone(feed),
-                    Arc::clone(syncing),
-                    line,
-                    tasks.stop.subscribe(),
-                ));
+                .map(|participant| &participant.spec),
+            validator,
+            is_recovering: self
+                .participant
+                .as_ref()
+                .is_some_and(|participant| participant.waiting.is_some()),
+            member: member.map(|member| member.raft.dir().number),
+        };
+        print_text(&banner.text());
+        if args.dev && node.network.is_some() {
+            print_text(&development_text());
+        }
+        self.report_progress(&mut node);
+        let founder = Founder::of(&node);
+        let waiting = self
+            .participant
+            .as_ref()
+            .and_then(|participant| participant.waiting);
+        let chain = node
+            .network
+            .as_ref()
+            .map(|network| (Arc::clone(&network.store), Arc::clone(&network.feed)));
+        let ended = async {
+            if let Some(member) = member {
+                return member.watch(guard.as_deref()).await;
             }
-            let interrupted = async {
-                match self.failover {
-                    Some(member) => stand_by(member, is_standby, guard.as_deref()).await,
+            let cleared = async {
+                match chain {
+                    Some((store, feed)) => {
+                        recovery::wait_until_cleared(
+                            home,
+                            waiting.zip(guard.as_deref()),
+                            &store,
+                            &feed,
+                        )
+                        .await
+                    }
                     None => std::future::pending().await,
                 }
             };
-            let on_hang_up = || reload_filter(args, home, &self.log);
-            match run_until_stopped(node, &mut signals, watch, on_hang_up, interrupted).await? {
-                Some(reason) => reason?,
-                None => return Ok(()),
+            tokio::select! {
+                cleared = cleared => cleared?,
+                () = founder.wait_until_founded(&self.setup) => {}
             }
-        }
-    }
-}
-
-/// Joins the cluster of a validator, if the arguments name one. The member runs on the threads for peers: on those
-/// of RPC, large responses would delay its heartbeats, and cost it the leadership.
-async fn join_cluster(
-    args: &Args,
-    p2p_runtime: &runtime::Handle,
-) -> Result<Option<ValidatorMember>, NodeError> {
-    let Some(dir) = args.failover.clone() else {
-        return Ok(None);
-    };
-    let starting = p2p_runtime.spawn(async move { ValidatorMember::start(&dir).await });
-    Ok(Some(starting.await.expect("starting does not panic")?))
-}
-
-/// Returns the error of a start. In a cluster, it can be over after a restart.
-fn start_error(error: NodeError, is_in_cluster: bool) -> NodeError {
-    match error {
-        NodeError::ConsensusData(error) if is_in_cluster => {
-            NodeError::ReplicatedConsensusData(error)
-        }
-        error => error,
-    }
-}
-
-/// Waits until a member of the cluster of a validator must start its node again: because it has become the
-/// leader, or with an error.
-async fn stand_by(
-    member: &ValidatorMember,
-    is_standby: bool,
-    guard: Option<&Path>,
-) -> Result<(), NodeError> {
-    let mut has_retired = false;
-    loop {
-        member.check()?;
-        if let Some(guard) = guard.filter(|_| !has_retired && member.has_guard()) {
-            retire_guard(guard)?;
-            has_retired = true;
-        }
-        let takes_over = timeout(STANDBY_INTERVAL, member.wait_until_leader());
-        if !is_standby {
-            sleep(STANDBY_INTERVAL).await;
-        } else if takes_over.await.is_ok() {
-            tracing::info!("this machine takes over the validator");
-            return Ok(());
-        }
+            Ok(End::Restart)
+        };
+        let on_hang_up = || reload_filter(args, home, &self.log);
+        run_until_stopped(node, &mut signals, watch, on_hang_up, ended).await
     }
 }
 
 /// Writes the addresses of the node to the files that clients read.
 fn publish_addresses(home: &Home, node: &Node) -> Result<(), NodeError> {
     // Programs that wait for the banner read these files next.
+    let data = std::path::absolute(&home.data).map_err(NodeError::io("find", &home.data))?;
+    write_text(&home.last_data_dir(), &format!("{}\n", data.display()))?;
     if let Some(network) = &node.network {
         write_text(&home.endpoint(), &format!("http://{}\n", network.rpc))?;
     }

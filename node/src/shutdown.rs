@@ -1,6 +1,5 @@
 //! Graceful shutdown, on a signal or after a fatal error.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use tokio::task::{JoinError, JoinSet};
 use crate::error::NodeError;
 use crate::node::Node;
 use crate::roles::network::Network;
+use crate::run::End;
 
 mod watchdog;
 
@@ -84,15 +84,14 @@ pub(crate) fn start_watchdog() -> std::io::Result<Watchdog> {
     Watchdog::start(runtime, STOP_TIMEOUT, next, watchdog::force_exit)
 }
 
-/// Runs until a signal, an error or the future `interrupted` stops the node, then shuts down. Returns the output
-/// of the future, if it was the reason.
-pub(crate) async fn run_until_stopped<T>(
+/// Runs until a signal, an error or the end of its member stops the node, then shuts down.
+pub(crate) async fn run_until_stopped(
     mut node: Node,
     signals: &mut Signals,
     watch: &mut Watchdog,
     on_hang_up: impl Fn(),
-    interrupted: impl Future<Output = T>,
-) -> Result<Option<T>, NodeError> {
+    member_ended: impl Future<Output = Result<End, NodeError>>,
+) -> Result<End, NodeError> {
     let mut threads = JoinSet::new();
     for (name, handle) in node
         .network
@@ -104,15 +103,16 @@ pub(crate) async fn run_until_stopped<T>(
             (name, handle.join().unwrap_or_else(panicked))
         });
     }
-    let (mut first_halt, mut interruption) = (None, None);
-    let mut interrupted = pin!(interrupted);
+    let mut first_halt = None;
+    let mut member_ended = Box::pin(member_ended);
     let mut database = JoinSet::new();
     database.extend(node.database.take().map(|database| database.task));
-    let mut database_error = None;
+    let (mut member_error, mut end) = (None, End::Exit);
     loop {
         tokio::select! {
-            output = &mut interrupted => {
-                interruption = Some(output);
+            ended = &mut member_ended => {
+                member_error = ended.map(|next| end = next).err();
+                watch.on_halt(member_error.as_ref().map_or(Exit::Ok, CommandError::exit_code));
                 break;
             }
             action = signals.next() => match action {
@@ -124,8 +124,8 @@ pub(crate) async fn run_until_stopped<T>(
             },
             // An operator has drained the member, or it has failed.
             Some(ended) = database.join_next() => {
-                database_error = server_error(ended.flatten());
-                watch.on_halt(database_error.as_ref().map_or(Exit::Ok, CommandError::exit_code));
+                member_error = server_error(ended.flatten());
+                watch.on_halt(member_error.as_ref().map_or(Exit::Ok, CommandError::exit_code));
                 break;
             }
             Some(ended) = threads.join_next() => {
@@ -138,6 +138,8 @@ pub(crate) async fn run_until_stopped<T>(
             }
         }
     }
+    // It may have handles of the parts that stop now.
+    drop(member_ended);
     // If this takes too long, or after another signal, the watchdog ends the process.
     node.tasks.stop.send_replace(true);
     let stopped = async {
@@ -149,10 +151,10 @@ pub(crate) async fn run_until_stopped<T>(
     let (later_halt, later_error) = shut_down(node, stopped, &mut threads, watch).await;
     let error = first_halt
         .map(NodeError::from)
-        .or(database_error)
+        .or(member_error)
         .or(later_halt.map(NodeError::from))
         .or(later_error);
-    error.map_or(Ok(interruption), Err)
+    error.map_or(Ok(end), Err)
 }
 
 /// Returns the error with which the database has ended.

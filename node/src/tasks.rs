@@ -164,7 +164,7 @@ fn anchor_settings(
 }
 
 /// Returns the key that pays for anchors. A node of a development network that has none uses a funded one.
-fn keeper_key(setup: &NodeSetup<'_>, genesis: &Genesis) -> Result<SecretKey, NodeError> {
+pub(crate) fn keeper_key(setup: &NodeSetup<'_>, genesis: &Genesis) -> Result<SecretKey, NodeError> {
     let funded = development::keeper_key();
     let is_funded = genesis.is_development()
         && genesis

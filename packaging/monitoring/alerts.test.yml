@@ -180,3 +180,52 @@ tests:
         exp_alerts:
           - exp_labels: { job: pyralog, instance: faulty, severity: warning }
             exp_annotations: { summary: New rows of the database cannot be proved }
+  - interval: 1m
+    input_series:
+      - series: pyralog_cluster_voters{job="pyralog",instance="faulty",group="global"}
+        values: 5x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="faulty",group="global"}
+        values: 5x9 4x50
+      - series: pyralog_cluster_voters{job="pyralog",instance="faulty",group="database"}
+        values: 3x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="faulty",group="database"}
+        values: 3x9 2x50
+      - series: pyralog_cluster_voters{job="pyralog",instance="two",group="database"}
+        values: 2x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="two",group="database"}
+        values: 2x60
+      - series: pyralog_cluster_voters{job="pyralog",instance="four",group="database"}
+        values: 4x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="four",group="database"}
+        values: 3x60
+      - series: pyralog_cluster_voters{job="pyralog",instance="healthy",group="database"}
+        values: 5x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="healthy",group="database"}
+        values: 4x60
+      - series: pyralog_cluster_voters{job="pyralog",instance="restarted",group="database"}
+        values: 3x60
+      - series: pyralog_cluster_reachable_voters{job="pyralog",instance="restarted",group="database"}
+        values: 3x52 2x3 3x5
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: PyralogClusterQuorumAtRisk
+        exp_alerts:
+          - exp_labels: { job: pyralog, instance: faulty, severity: critical }
+            exp_annotations: { summary: The cluster tolerates no further failure }
+          - exp_labels: { job: pyralog, instance: two, severity: critical }
+            exp_annotations: { summary: The cluster tolerates no further failure }
+          - exp_labels: { job: pyralog, instance: four, severity: critical }
+            exp_annotations: { summary: The cluster tolerates no further failure }
+
+  - interval: 1m
+    input_series:
+      - series: pyralog_cluster_recovering{job="pyralog",instance="faulty"}
+        values: 1x60
+      - series: pyralog_cluster_recovering{job="pyralog",instance="healthy"}
+        values: 1x10 0x50
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: PyralogRecoveryUnfinished
+        exp_alerts:
+          - exp_labels: { job: pyralog, instance: faulty, severity: critical }
+            exp_annotations: { summary: The recovered node does not sign yet }

@@ -13,6 +13,16 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: No block has become final for five minutes }
+      - alert: PyralogClusterQuorumAtRisk
+        expr: min without (group) (pyralog_cluster_reachable_voters - floor(pyralog_cluster_voters / 2)) <= 1
+        for: 5m
+        labels: { severity: critical }
+        annotations: { summary: The cluster tolerates no further failure }
+      - alert: PyralogRecoveryUnfinished
+        expr: pyralog_cluster_recovering == 1
+        for: 15m
+        labels: { severity: critical }
+        annotations: { summary: The recovered node does not sign yet }
       - alert: PyralogSignerDown
         expr: pyralog_consensus_signer_down == 1
         for: 1m

@@ -24,6 +24,7 @@ mod account;
 mod binary;
 mod long_values;
 pub mod net;
+pub mod observer;
 mod process;
 pub mod process_stats;
 mod rng;

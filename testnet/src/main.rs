@@ -51,12 +51,16 @@ a full node knows one other node and discovers the rest. All keys are derived
 from the name of the network, so they are not secret. The accounts dev-0 to dev-9
 have tokens.
 
+With --members, each validator is a cluster. If it is permitted, each node then
+runs in its own network namespace, with the address 10.201.X.Y.
+
 If a node does not respond within two minutes, or the command is interrupted, all
 processes are stopped and the directory is removed.
 
 Examples:
   pyralog-testnet up
   pyralog-testnet up --net big -n 7 --full-nodes 2 --engine pbft
+  pyralog-testnet up --net clusters --members 3 --engine pos
   pyralog-testnet up --net alone -n 1 --engine solo --set log.filter=debug")]
     Up(UpArgs),
     /// Show the status of all nodes
@@ -144,6 +148,7 @@ Examples:
   pyralog-testnet chaos --seed 7
   pyralog-testnet chaos --engine pos --seconds 600
   pyralog-testnet chaos --cluster
+  pyralog-testnet chaos --participant --pgbench --faults 100
   pyralog-testnet chaos --soak --seconds 3600")]
     Chaos(ChaosArgs),
     /// Print the log of a node

@@ -12,7 +12,7 @@
 //!
 //! Invariants:
 //! - [`Net::up`] either returns a network whose nodes all respond, or leaves nothing
-//!   behind: no process, no directory. This also holds if its future is dropped half-way.
+//!   behind: no process, no namespace, no directory. This also holds if its future is dropped half-way.
 //! - No process outside the network is signalled, or mistaken for one of its nodes (see
 //!   `process.rs`).
 //! - A command that changes a network holds its lock, and has reloaded the record after
@@ -35,6 +35,7 @@ mod error;
 mod genesis;
 mod logs;
 mod names;
+mod namespaces;
 mod node_arguments;
 mod options;
 mod process;
@@ -55,7 +56,7 @@ pub use check::{AcknowledgedTransaction, CheckReport, CheckResult, InvalidAcknow
 pub use error::NetError;
 pub use logs::LogReader;
 pub use names::{InvalidNetName, InvalidNodeName, NetName, NodeName, Role};
-pub use options::{NODE_COUNT_MAX, Options, OptionsError, VALIDATOR_COUNT_MAX};
+pub use options::{Isolation, NODE_COUNT_MAX, Options, OptionsError, VALIDATOR_COUNT_MAX};
 pub use process::ProcessState;
 pub use record::RecordProblem;
 pub use status::{NetStatus, NodeRow};
@@ -115,6 +116,11 @@ impl Net {
     /// Returns the path of the genesis document, with which other nodes can join.
     pub fn genesis(&self) -> PathBuf {
         self.directory.genesis()
+    }
+
+    /// Reports whether each node runs in a network namespace of its own.
+    pub fn has_namespaces(&self) -> bool {
+        !self.record.nodes[0].ip.is_loopback()
     }
 
     /// Returns the names of the nodes, validators first.

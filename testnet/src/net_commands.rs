@@ -12,7 +12,7 @@ use std::io::{self, Write};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_testnet::net::{
-    Attack, AttackOutcome, Net, NetError, NetName, NodeName, Options, Strength,
+    Attack, AttackOutcome, Isolation, Net, NetError, NetName, NodeName, Options, Strength,
 };
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -92,9 +92,18 @@ impl Signals {
 }
 
 pub(crate) fn up(args: UpArgs) -> Result<(), CommandError> {
+    let isolation = if args.namespaces {
+        Isolation::Namespaces
+    } else if !args.loopback && args.members.iter().any(|count| *count > 1) {
+        Isolation::NamespacesIfPermitted
+    } else {
+        Isolation::Loopback
+    };
     let options = Options {
         base: args.network.base,
         validators: args.validators,
+        members: args.members,
+        isolation,
         full_nodes: args.full_nodes,
         consensus: args.engine,
         settings: args.set,
@@ -111,8 +120,16 @@ pub(crate) fn up(args: UpArgs) -> Result<(), CommandError> {
         name => format!(" --net {name}"),
     };
     let url = net.url(&first)?;
+    let addresses = match (net.has_namespaces(), isolation) {
+        (true, _) => "Each node runs in its own network namespace.",
+        (false, Isolation::Loopback) => "Each node has its own loopback address.",
+        (false, _) => {
+            "Each node has its own loopback address: network namespaces need root and `ip`."
+        }
+    };
     write_stdout(&format!(
         "
+{addresses}
 The network runs until you stop it with `down`. Its directory is {directory}
 
 Try:

@@ -97,6 +97,11 @@ impl NodeCommand {
             .args(&self.args)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+            // Only a development node has a database, unless the test sets the roles.
+            .envs(
+                (!self.args.iter().any(|arg| arg == "--dev"))
+                    .then_some(("PYRALOG_NODE__ROLES", "network")),
+            )
             .stdin(Stdio::null())
             .stdout(File::create(&self.stdout).expect(writable))
             .stderr(File::create(&self.stderr).expect(writable))

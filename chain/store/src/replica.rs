@@ -10,6 +10,7 @@
 //! Step 2 requires only the [`Store`](crate::Store), so it can run on a separate
 //! thread while the ledger executes the next block.
 
+pub mod batch;
 mod ledger;
 mod proofs;
 pub mod snapshot;

@@ -17,7 +17,7 @@ pub(crate) struct AuditDatabase {
     #[command(flatten, next_help_heading = "Of a directory")]
     pub(crate) options: AuditArgs,
     /// File for the last known state of the database; created by the first check
-    #[arg(long, help_heading = RUNNING, value_name = "FILE", conflicts_with = "AuditArgs")]
+    #[arg(long, help_heading = RUNNING, value_name = "FILE", conflicts_with_all = ["offline", "backup", "tree_heads"])]
     pub(crate) state: Option<PathBuf>,
     #[arg(
         long, help_heading = RUNNING,

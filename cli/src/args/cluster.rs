@@ -2,54 +2,43 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use pyralog_members::MemberAddresses;
+use pyralog_primitives::Height;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     /// Create the directories for the members of a cluster
     #[command(after_help = "\
-A cluster replicates a database, or the signing state of a validator, on several
+A cluster replicates a database, a chain and the state of its validator on several
 machines. With three members, any one may fail. Copy each directory to its
-machine, and start `pyralog-node --role pyramid` with it. Clients can connect to any
+machine, and start `pyralog-node --data-dir DIR` with it. Clients can connect to any
 member.
 
 Each directory contains the secret key of its member.
 
 Examples:
   pyralog cluster create ./cluster \\
-    --member 10.0.0.1:5432,10.0.0.1:9092 \\
-    --member 10.0.0.2:5432,10.0.0.2:9092 \\
-    --member 10.0.0.3:5432,10.0.0.3:9092
+    --member 10.0.0.1:5432,10.0.0.1:26659 \\
+    --member 10.0.0.2:5432,10.0.0.2:26659 \\
+    --member 10.0.0.3:5432,10.0.0.3:26659
   pyralog-node --role pyramid --data-dir ./cluster/member-1")]
     Create(CreateCluster),
     /// Show the members of a running cluster
     #[command(after_help = "\
-Needs the directory of a member, for its key; the member may be down. Exits with 1
+Uses the key in the directory of a member, which may be down. Exits with 1
 if the cluster has no leader.
 
 Examples:
-  pyralog cluster status ./cluster/member-1")]
+  pyralog cluster status")]
     Status(ClusterDir),
-    /// Add a member to a running cluster
-    #[command(after_help = "\
-Creates the directory of the new member. Move it to its machine, and start it like
-the others. The member copies all data, and then gets a vote. A member of a database
-can also join by itself: see `pyralog cluster token`.
-
-To replace a machine that is lost, remove its member first, then add a new one.
-
-Examples:
-  pyralog cluster add ./cluster/member-1 ./member-4 \\
-    --member 10.0.0.4:5432,10.0.0.4:9092")]
-    Add(AddMember),
     /// Remove a member from a running cluster
     #[command(after_help = "\
 Removes the member permanently, even if it is down. Fails if the remaining members
 would have no quorum.
 
 Examples:
-  pyralog cluster remove ./cluster/member-1 3")]
+  pyralog cluster remove 3")]
     Remove(RemoveMember),
     /// Stop a member for maintenance, after its open transactions
     #[command(after_help = "\
@@ -58,18 +47,17 @@ seconds, transfers the leadership, and exits with 0. Fails if the cluster would
 lose its quorum, so it is safe to drain and restart one member after the other.
 
 Examples:
-  pyralog cluster drain ./cluster/member-1 3")]
+  pyralog cluster drain 3")]
     Drain(DrainMember),
-    /// Create a join token for new members
+    /// Create a token with which one machine joins; a single node becomes a cluster
     #[command(after_help = "\
-Prints the token. It is reusable, and expires after one hour or once eight newer
-tokens exist. Keep it secret: a Pyramid member gets all data, and can change the
-cluster.
+Prints the token. It admits one machine, and expires after one hour or once eight
+newer tokens exist. Keep it secret: a member gets all data, and can change the
+cluster. A single node restarts once, as the first member.
 
 Examples:
-  (umask 077; pyralog cluster token ./cluster/member-1 pyramid > pyramid.token)
-  pyralog-node --role pyramid --data-dir ./data --join 10.0.0.1:9092 --token-file pyramid.token \\
-    --member 10.0.0.2:5432,10.0.0.2:9092")]
+  pyralog cluster token
+  pyralog-node --join pyralog-join-…        on the new machine")]
     Token(CreateToken),
     /// Revoke all join tokens
     #[command(after_help = "\
@@ -77,73 +65,66 @@ Members that have already joined remain; remove them with `pyralog cluster
 remove`.
 
 Examples:
-  pyralog cluster revoke-tokens ./cluster/member-1")]
+  pyralog cluster revoke-tokens")]
     RevokeTokens(ClusterDir),
-    /// Get unique 64-bit ids from Obelisk members
+    /// Confirm after a recovery that the old members can never run again
     #[command(after_help = "\
-Prints one id on each line. If a member fails, another one issues the ids.
+Destroy or wipe their disks first: if two of them start, the validator double-signs.
+The node that `pyralog-node data recover` has made signs again once a block is final
+that is younger than this command.
+
+A chain that cannot continue without this validator has no such block. Then compare
+the heights of all its nodes, and pass the highest as --last-signed-height. If the old
+members have voted above it, the validator can double-sign and be slashed.
 
 Examples:
-  pyralog cluster ids 10.0.0.1:7070 10.0.0.2:7070 --count 3")]
-    Ids(IssueIds),
+  pyralog cluster fence 2 3")]
+    Fence(FenceMembers),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateToken {
-    /// Directory of any Pyramid member
-    pub(crate) dir: PathBuf,
-    /// Role of the machines that join
-    #[arg(value_enum)]
-    pub(crate) role: Role,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum Role {
-    /// Database replica that executes SQL
-    Pyramid,
-    /// Worker of the ID service
-    Obelisk,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct IssueIds {
-    /// Addresses of Obelisk members
-    #[arg(value_name = "HOST:PORT", required = true)]
-    pub(crate) addresses: Vec<String>,
-    /// Number of ids
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) count: u32,
+    #[command(flatten)]
+    pub(crate) dir: ClusterDir,
+    /// Admit a member that only issues ids and votes on membership; it stores no data
+    #[arg(long)]
+    pub(crate) obelisk: bool,
+    /// If the node is not a member yet: its address for other members [default: port 26659 of this machine]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) address: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ClusterDir {
-    /// Directory of any member
-    pub(crate) dir: PathBuf,
+    /// Data directory of any member [default: that of the node that started last]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct AddMember {
-    /// Directory of any member
-    pub(crate) dir: PathBuf,
-    /// New directory for the new member
-    pub(crate) new_dir: PathBuf,
-    /// Its address for clients, and that for other members
-    #[arg(long, value_name = "HOST:PORT,HOST:PORT")]
-    pub(crate) member: MemberAddresses,
+pub(crate) struct FenceMembers {
+    #[command(flatten)]
+    pub(crate) dir: ClusterDir,
+    /// Numbers of all old members
+    #[arg(value_name = "NUMBER")]
+    pub(crate) numbers: Vec<u16>,
+    /// Vouch that they have signed nothing above this height that the survivor does not know
+    #[arg(long, value_name = "HEIGHT")]
+    pub(crate) last_signed_height: Option<Height>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveMember {
-    /// Directory of any member
-    pub(crate) dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) dir: ClusterDir,
     /// Number of the member to remove, as `pyralog cluster status` shows it
     pub(crate) number: u16,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DrainMember {
-    /// Directory of any member
-    pub(crate) dir: PathBuf,
+    #[command(flatten)]
+    pub(crate) dir: ClusterDir,
     /// Number of the member to stop, as `pyralog cluster status` shows it
     pub(crate) number: u16,
 }

@@ -182,7 +182,12 @@ impl Monitor<'_> {
             Some(earlier) => earlier.signed.head.cluster,
             None => self.request_tree_head([known; 2])?.signed.head.cluster,
         };
-        let journal = Anchor::journal_name(cluster);
+        let journal = self
+            .args
+            .options
+            .journal
+            .clone()
+            .unwrap_or_else(|| Anchor::journal_name(cluster));
         // Before the tree head, which then has at least the records of the anchor.
         let anchored = request_anchor(&journal, &self.genesis, &self.context.node()?)?;
         let anchored = anchored.ok_or(MonitorError::NoJournal(journal))?;

@@ -113,10 +113,18 @@ pub(super) struct RowView {
     /// Time at which the latest version in the file was the current one, if that is proved.
     current_at: Option<TimestampMs>,
     journal: String,
+    /// Origin of the journal, if the database was restored behind its last anchor.
+    fork: Option<ForkView>,
     owner: Address,
     keeper: Address,
     chain_id: String,
     genesis: GenesisHash,
+}
+
+#[derive(Serialize)]
+struct ForkView {
+    parent: String,
+    records: pyralog_primitives::LeafCount,
 }
 
 #[derive(Serialize)]
@@ -224,6 +232,10 @@ impl RowView {
             has_all_earlier_versions: row.is_complete(),
             current_at: row.latest.as_ref().map(|latest| latest.time),
             journal: anchor.journal.to_string(),
+            fork: anchor.fork().map(|fork| ForkView {
+                parent: fork.parent,
+                records: fork.records,
+            }),
             owner: anchor.owner,
             keeper: anchor.keeper,
             chain_id: genesis.chain_id().to_string(),
@@ -293,5 +305,8 @@ fn text(row: &ProvedRow<'_>, view: &RowView) -> String {
         ("genesis", &view.genesis),
         ("not proved", &not_proved),
     ]));
+    if let Some(ForkView { parent, records }) = &view.fork {
+        writeln!(text, "\nThe database was restored: this journal forks from {parent} after {records} records.\nLater records of that one may be lost or replaced.").expect("writing to a string cannot fail");
+    }
     text
 }

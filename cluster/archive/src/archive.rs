@@ -24,6 +24,13 @@ const NAME_HASH_BYTES: usize = 8;
 /// someone else takes much memory from its auditor.
 const FILE_BYTES_MAX: u64 = 512 << 20;
 
+/// Number of objects among which a new location is searched for Parquet files. Too low: other objects hide them. Too high:
+/// the search takes many requests.
+const SEARCHED_COUNT_MAX: usize = 1_000;
+
+/// Maximum number of objects in a listing. Too low: files of large archives seem to be missing. Too high: it takes much memory.
+const LISTED_COUNT_MAX: usize = 1_000_000;
+
 /// Name, length and hash of a file. The database keeps them, so it need not trust the archive.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ArchiveFile {
@@ -108,7 +115,7 @@ impl Archive {
             let has_other_files = match location.target() {
                 Target::Folder(root) if is_new => {
                     folder::create(root)?;
-                    let has_files = folder::has_files(root)?;
+                    let has_files = folder::list(root)?.next().is_some();
                     if !has_files {
                         folder::mark(root)?;
                     }
@@ -121,7 +128,7 @@ impl Archive {
                 Target::Bucket { bucket, prefix } => {
                     let bucket = self.bucket(bucket)?;
                     bucket.clone().probe(prefix)?;
-                    is_new && bucket.has_files(prefix)?
+                    is_new && !bucket.list(prefix, SEARCHED_COUNT_MAX)?.is_empty()
                 }
             };
             (!has_other_files).then_some(()).ok_or(Cause::NotEmpty)
@@ -131,6 +138,26 @@ impl Archive {
             path: location.to_string(),
             cause,
         })
+    }
+
+    /// Returns the Parquet files in a location, as an [`ArchiveFile`] displays them.
+    pub fn list(&self, location: &Location) -> Result<Vec<String>, ArchiveError> {
+        let names = match location.target() {
+            Target::Folder(root) => folder::check_mounted(root)
+                .and_then(|()| Ok(folder::list(root)?.take(LISTED_COUNT_MAX).collect())),
+            Target::Bucket { bucket, prefix } => self
+                .bucket(bucket)
+                .and_then(|bucket| bucket.list(prefix, LISTED_COUNT_MAX)),
+        };
+        let names = names.map_err(|cause| ArchiveError {
+            operation: "list the archive",
+            path: location.to_string(),
+            cause,
+        })?;
+        Ok(names
+            .iter()
+            .map(|name| format!("{location}/{name}"))
+            .collect())
     }
 
     /// Writes a file durably.

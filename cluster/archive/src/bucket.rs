@@ -20,9 +20,6 @@ const RETRY_COUNT_MAX: usize = 4;
 /// Maximum time of an operation with its retries. Too low: files do not pass a slow network. Too high:
 /// a server that does not respond blocks queries and erasures for long.
 const OPERATION_TIMEOUT: Duration = Duration::from_mins(2);
-/// Number of objects among which Parquet files are searched. Too low: other objects hide them. Too high:
-/// the search takes many requests.
-const LISTED_COUNT_MAX: usize = 1_000;
 /// Maximum length of the message of a server. Too low: it lacks the cause. Too high: it floods the log.
 const MESSAGE_CHARS_MAX: usize = 400;
 /// Name of the empty object that tests a bucket.
@@ -72,17 +69,25 @@ impl Bucket {
         })
     }
 
-    /// Reports whether there is a Parquet file below a prefix.
-    pub(crate) fn has_files(self, prefix: &str) -> Result<bool, Cause> {
+    /// Returns the names of the Parquet files among the first objects below a prefix.
+    pub(crate) fn list(self, prefix: &str, object_count_max: usize) -> Result<Vec<String>, Cause> {
         let prefix = object_path(prefix, "")?;
         run(async move {
-            let mut objects = self.0.list(Some(&prefix)).take(LISTED_COUNT_MAX);
+            let (mut objects, mut names) = (
+                self.0.list(Some(&prefix)).take(object_count_max),
+                Vec::new(),
+            );
             while let Some(object) = objects.try_next().await? {
                 if object.location.extension() == Some("parquet") {
-                    return Ok(true);
+                    let name = object
+                        .location
+                        .as_ref()
+                        .strip_prefix(prefix.as_ref())
+                        .unwrap_or_default();
+                    names.push(name.trim_start_matches('/').to_owned());
                 }
             }
-            Ok(false)
+            Ok(names)
         })
     }
 

@@ -37,13 +37,17 @@ pub(crate) fn create(root: &Path) -> Result<(), Cause> {
     created.map_err(|error| Cause::Storage(error.to_string()))
 }
 
-/// Reports whether the folder of any table contains a Parquet file.
-pub(crate) fn has_files(root: &Path) -> Result<bool, Cause> {
+/// Returns the names of the Parquet files in the folders of all tables.
+pub(crate) fn list(root: &Path) -> Result<impl Iterator<Item = String>, Cause> {
     // Other entries, such as `lost+found`, cannot be listed.
     let tables = fs::read_dir(root)?.flatten();
     let files = tables.filter_map(|table| fs::read_dir(table.path()).ok());
-    let mut paths = files.flatten().flatten().map(|file| file.path());
-    Ok(paths.any(|path| path.extension().is_some_and(|kind| kind == "parquet")))
+    Ok(files
+        .flatten()
+        .flatten()
+        .map(|file| file.path())
+        .filter(|path| path.extension().is_some_and(|kind| kind == "parquet"))
+        .filter_map(move |path| Some(path.strip_prefix(root).ok()?.to_string_lossy().into_owned())))
 }
 
 /// Writes a file durably. Other programs never see a part of it under its name.

@@ -1,8 +1,7 @@
 //! Access to a running cluster from outside, with the key of one of its members.
 
-use std::path::Path;
+use std::io;
 use std::time::Duration;
-use std::{fs, io};
 
 use futures::future::join_all;
 use pyralog_primitives::PublicKey;
@@ -10,10 +9,10 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::dir::{ClusterMember, MemberAddresses, MemberDir, MemberDirError, check_address};
+use crate::dir::{ClusterMember, MemberDir, MemberDirError};
 use crate::frame::{FrameReader, write_frame};
 use crate::message::{
-    JoinRole, MemberEntry, MemberStatus, NewMember, REQUEST_TAG, RESPONSE_TAG, Request, Response,
+    JoinRole, MemberEntry, MemberStatus, REQUEST_TAG, RESPONSE_TAG, Request, Response,
     SERVICE_BYTES_MAX, UNKNOWN_MEMBER_TAG,
 };
 use crate::tls::{Tls, peer_key, server_name};
@@ -43,6 +42,8 @@ pub struct KnownMember {
     pub member: ClusterMember,
     /// Whether it has a vote.
     pub is_voter: bool,
+    /// Role in which it has joined.
+    pub role: JoinRole,
     /// Its status; `None` if it does not respond.
     pub status: Option<MemberStatus>,
 }
@@ -57,12 +58,9 @@ pub enum ChangeClusterError {
     #[error("{0}")]
     Rejected(String),
     /// The leader has not responded.
-    #[error(
-        "no response from the leader: {0}; run pyralog cluster status, and if it lists a new member, remove that \
-         and add it again"
-    )]
+    #[error("no response from the leader: {0}; see pyralog cluster status, and repeat the command")]
     Unknown(io::Error),
-    /// The directory of the new member cannot be written.
+    /// The directory cannot be used.
     #[error(transparent)]
     Dir(#[from] MemberDirError),
 }
@@ -117,7 +115,11 @@ impl ClusterClient {
         }
     }
 
-    async fn request(&self, member: &ClusterMember, request: &Request) -> io::Result<Response> {
+    pub(crate) async fn request(
+        &self,
+        member: &ClusterMember,
+        request: &Request,
+    ) -> io::Result<Response> {
         send(&self.tls, &member.peer_address, &[member.key], request).await
     }
 
@@ -133,7 +135,7 @@ impl ClusterClient {
         let listed = &self.listed;
         let statuses = join_all(listed.iter().map(|member| self.request_status(member))).await;
         let latest = statuses.iter().flatten();
-        let latest = latest.max_by_key(|status| (status.is_leader, status.applied));
+        let latest = latest.max_by_key(|status| (status.global.is_leader, status.global.applied));
         let members = match latest {
             Some(latest) if !latest.members.is_empty() => latest.members.clone(),
             _ => {
@@ -141,13 +143,17 @@ impl ClusterClient {
                 let unknown = unknown.map(|member| MemberEntry {
                     member,
                     is_voter: true,
+                    role: JoinRole::Replica,
                 });
                 unknown.collect()
             }
         };
-        let known = members
-            .into_iter()
-            .map(async |MemberEntry { member, is_voter }| {
+        let known = members.into_iter().map(
+            async |MemberEntry {
+                       member,
+                       is_voter,
+                       role,
+                   }| {
                 let position = listed.iter().position(|listed| *listed == member);
                 let status = match position {
                     Some(position) => statuses[position].clone(),
@@ -156,44 +162,12 @@ impl ClusterClient {
                 KnownMember {
                     member,
                     is_voter,
+                    role,
                     status,
                 }
-            });
+            },
+        );
         join_all(known).await
-    }
-
-    /// Adds a member with these addresses for clients and for other members. Creates its directory, and
-    /// copies the keeper key from `existing`.
-    pub async fn add(
-        &self,
-        existing: &MemberDir,
-        new_dir: &Path,
-        addresses: MemberAddresses,
-    ) -> Result<u16, ChangeClusterError> {
-        for address in [&addresses.client, &addresses.peer] {
-            check_address(address).map_err(ChangeClusterError::Rejected)?;
-        }
-        let new = existing.create_new(new_dir)?;
-        let added = async {
-            let member = NewMember {
-                client_address: addresses.client,
-                peer_address: addresses.peer,
-                key: new.public_key(),
-            };
-            let Response::Added(number) = self.change(&Request::Add(member)).await? else {
-                return Err(ChangeClusterError::unexpected());
-            };
-            let members = self.members().await;
-            let members = members.into_iter().map(|known| known.member).collect();
-            new.complete(members)?;
-            Ok(number)
-        };
-        let added = added.await;
-        if added.is_err() {
-            // It has nothing but the new key.
-            let _ = fs::remove_dir_all(new_dir);
-        }
-        added
     }
 
     /// Removes a member.
@@ -204,11 +178,6 @@ impl ClusterClient {
     /// Stops a member after its open transactions, and waits until it is down.
     pub async fn drain(&self, number: u16) -> Result<(), ChangeClusterError> {
         let rejected = ChangeClusterError::Rejected;
-        if JoinRole::of_member(number) == JoinRole::Obelisk {
-            return Err(rejected(format!(
-                "{number} is the number of an Obelisk member, which needs no draining; stop its process"
-            )));
-        }
         let mut members = self.members().await.into_iter();
         let known = members.find(|known| known.member.number == number);
         let member = known
@@ -220,8 +189,14 @@ impl ClusterClient {
             .member;
         let response = self.request(&member, &Request::Drain).await;
         let silent = |error| rejected(format!("{error}; it may be stopped already"));
-        if let Response::Failed(cause) = response.map_err(silent)? {
-            return Err(rejected(cause));
+        match response.map_err(silent)? {
+            Response::Done => {}
+            Response::Failed(cause) => return Err(rejected(cause)),
+            _ => {
+                return Err(rejected(format!(
+                    "member {number} is still starting; try again"
+                )));
+            }
         }
         let start = Instant::now();
         while self.request_status(&member).await.is_some() {
@@ -242,7 +217,7 @@ impl ClusterClient {
             let members = self.members().await;
             let leader = members.iter().find(|known| {
                 let status = known.status.as_ref();
-                status.is_some_and(|status| status.is_leader)
+                status.is_some_and(|status| status.global.is_leader)
             });
             if let Some(leader) = leader {
                 let response = self.request(&leader.member, request).await;

@@ -13,6 +13,8 @@ use pyralog_primitives::{Hash, PublicKey, SecretKey};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+use crate::message::Progress;
+
 /// Settings of the cluster.
 const SETTINGS: &str = "cluster.toml";
 /// Start of the name of the directory of a member.
@@ -26,10 +28,16 @@ const KEEPER_KEY: &str = "keeper.key";
 /// Exists until the first start of the member is complete.
 const UNUSED: &str = "unused";
 
-/// Start of the names of files that exist once another member has had data. Its number follows.
-const BOOTSTRAPPED: &str = "bootstrapped-";
-/// Exists if the cluster is that of a validator, and not that of a database.
-const VALIDATOR: &str = "validator";
+/// Start of the names of the files with the last known progress of each other member. Its number follows.
+const PROGRESS: &str = "progress-";
+/// Roles that decide in which groups the member votes, as of its first start.
+const ROLES: &str = "roles";
+
+/// Content of that file for a member without data.
+const OBELISK_ONLY: &str = "obelisk";
+
+/// Exists while the member becomes a single node.
+const RECOVERING: &str = "recovering";
 /// Exists after the member was removed from its cluster.
 const REMOVED: &str = "removed";
 
@@ -113,15 +121,29 @@ pub enum MemberDirError {
         /// Directory of the first member.
         first: PathBuf,
     },
-    /// The member belongs to the cluster of a validator.
+    /// The member has first started with other roles.
     #[error(
-        "{} belongs to the cluster of a validator; start it with pyralog-node --failover",
-        .0.display()
+        "member {number} runs the groups of --role {roles}, and can add or drop only the role obelisk; correct --role"
     )]
-    OfValidator(PathBuf),
-    /// The member belongs to the cluster of a database.
-    #[error("{} belongs to the cluster of a database; start it with pyralog-node --role pyramid --data-dir DIR", .0.display())]
-    OfDatabase(PathBuf),
+    OtherRoles {
+        /// Number of the member.
+        number: u16,
+        /// Its roles.
+        roles: String,
+    },
+    /// The directory is neither that of a member nor that of a single node.
+    #[error("the recovery of {dir} was interrupted; complete it: pyralog-node data recover {dir}", dir = .0.display())]
+    Recovering(PathBuf),
+    /// The data of the member are older than some that it has had.
+    #[error("{} is an old copy of member {number}: another member knows a later state, so it could vote twice and lose \
+    transactions; use the current directory, or remove the member with pyralog cluster remove, and join with an empty one", path.display())]
+    Outdated {
+        /// Number of the member.
+        number: u16,
+
+        /// Directory.
+        path: PathBuf,
+    },
     /// The address of the member cannot be resolved.
     #[error(
         "cannot find the address {address} of member {number}; set database.listen to one of this machine"
@@ -143,7 +165,7 @@ pub enum MemberDirError {
     /// The data of the member are missing, although it was started before.
     #[error(
         "member {number} has lost its data in {}: it could vote twice and lose transactions; do not restore a \
-         backup: remove it with pyralog cluster remove, then add a new member",
+         backup: remove it with pyralog cluster remove, and join with an empty directory",
         path.display()
     )]
     Lost {
@@ -154,7 +176,10 @@ pub enum MemberDirError {
     },
 }
 
-fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MemberDirError {
+pub(crate) fn io_error(
+    doing: &'static str,
+    path: &Path,
+) -> impl FnOnce(io::Error) -> MemberDirError {
     let path = path.to_owned();
     move |source| MemberDirError::Io {
         doing,
@@ -226,11 +251,45 @@ impl MemberDir {
         Ok(dirs)
     }
 
+    /// Makes the data directory of a single node that of the first member of a new cluster. Its last step is atomic.
+    /// `id` is that of its database, and `keeper` the key that pays for its anchors, if it has them.
+    pub fn found(
+        path: &Path,
+        addresses: MemberAddresses,
+        id: Option<Hash>,
+        keeper: Option<&SecretKey>,
+    ) -> Result<(), MemberDirError> {
+        let id = id.map_or_else(|| random_seed().map(|seed| Hash::new(*seed)), Ok)?;
+        let keeper = match keeper {
+            Some(key) => key.to_seed(),
+            None => load_keeper_key(path)?.to_seed(),
+        };
+        let dir = JoiningDir::open(path)?;
+        let member = ClusterMember {
+            number: 1,
+            client_address: addresses.client,
+            peer_address: addresses.peer,
+            key: dir.public_key(),
+        };
+        let settings = ClusterSettings {
+            id,
+            members: vec![member],
+        };
+        settings.check().map_err(|cause| MemberDirError::Settings {
+            path: path.join(SETTINGS),
+            cause,
+        })?;
+        dir.complete(&settings, Some(&keeper))
+    }
+
     /// Reads the settings and the key in a directory; `None` if it is not that of a member.
     pub fn find(path: &Path) -> Result<Option<Self>, MemberDirError> {
         let first = path.join(format!("{MEMBER}1"));
         if first.is_dir() {
             return Err(MemberDirError::Parent { first });
+        }
+        if path.join(RECOVERING).exists() {
+            return Err(MemberDirError::Recovering(path.to_owned()));
         }
         let parts = [SETTINGS, KEY];
         let exists = parts.iter().any(|part| path.join(part).exists());
@@ -247,37 +306,70 @@ impl MemberDir {
         path.join(JOINING_KEY).exists()
     }
 
-    /// Marks the cluster as that of a validator.
-    pub fn use_for_validator(&self) -> Result<(), MemberDirError> {
-        if self.is_of_validator() {
-            return Ok(());
-        }
-        write_file(&self.path.join(VALIDATOR), "")
-    }
-
-    fn is_of_validator(&self) -> bool {
-        self.path.join(VALIDATOR).exists()
-    }
-
-    /// Fails if the cluster is that of a validator.
-    pub fn use_for_database(&self) -> Result<(), MemberDirError> {
-        if self.is_of_validator() {
-            return Err(MemberDirError::OfValidator(self.path.clone()));
-        }
-        Ok(())
-    }
-
-    /// Creates the directory of another member, with the same keeper.
-    pub(crate) fn create_new(&self, path: &Path) -> Result<PreparedMember, MemberDirError> {
-        let keeper = self.path.join(KEEPER_KEY);
-        let keeper = fs::read_to_string(&keeper).map_err(io_error("read", &keeper))?;
-        let seed = random_seed()?;
-        Ok(PreparedMember {
-            dir: NewMemberDir::create(path, seed)?,
-            cluster: self.settings.id,
-            keeper: Zeroizing::new(keeper),
-            is_of_validator: self.is_of_validator(),
+    /// Fails if the member would join or leave a group: the other members count on its votes. `roles` are `network`,
+    /// `pyramid`, both with a comma, or else `obelisk`.
+    pub fn check_roles(&self, roles: &str) -> Result<(), MemberDirError> {
+        let roles = match fs::read_to_string(self.path.join(ROLES)) {
+            Ok(first) if first != roles => first,
+            Err(_) if roles == OBELISK_ONLY => "network, pyramid or both".to_owned(),
+            _ => return Ok(()),
+        };
+        Err(MemberDirError::OtherRoles {
+            number: self.number,
+            roles,
         })
+    }
+
+    /// Like [`Self::find`], also for a directory whose recovery was interrupted.
+    pub fn find_for_recovery(path: &Path) -> Result<Option<Self>, MemberDirError> {
+        match Self::find(path) {
+            Err(MemberDirError::Recovering(_)) => path
+                .join(SETTINGS)
+                .exists()
+                .then(|| Self::open(path))
+                .transpose(),
+            found => found,
+        }
+    }
+
+    /// Keeps the directory from starting, until [`Self::end_recovery`].
+    pub fn begin_recovery(&self) -> Result<(), MemberDirError> {
+        write_file(&self.path.join(RECOVERING), "")
+    }
+
+    /// Deletes the files of a member whose recovery has begun, and those with the names in `others`. Returns `false` if none has.
+    pub fn end_recovery(path: &Path, others: &[&str]) -> Result<bool, MemberDirError> {
+        if !path.join(RECOVERING).exists() {
+            return Ok(false);
+        }
+        let delete = |name: &str| {
+            let file = path.join(name);
+            let deleted = if file.is_dir() {
+                fs::remove_dir_all(&file)
+            } else if file.exists() {
+                fs::remove_file(&file)
+            } else {
+                Ok(())
+            };
+            deleted
+                .and_then(|()| file::sync_dir(path))
+                .map_err(io_error("delete", &file))
+        };
+        let entries = fs::read_dir(path)
+            .map_err(io_error("read", path))?
+            .flatten();
+        let progress: Vec<_> = entries
+            .filter_map(|entry| entry.file_name().into_string().ok())
+            .filter(|name| name.starts_with(PROGRESS))
+            .collect();
+        let names = [SETTINGS, KEY, ROLES]
+            .into_iter()
+            .chain(progress.iter().map(String::as_str))
+            .chain(others.iter().copied());
+        names
+            .chain([RECOVERING])
+            .try_for_each(delete)
+            .map(|()| true)
     }
 
     fn open(path: &Path) -> Result<Self, MemberDirError> {
@@ -324,15 +416,21 @@ impl MemberDir {
         })
     }
 
+    /// Reports whether the recovery of the member has begun.
+    pub fn is_recovering(&self) -> bool {
+        self.path.join(RECOVERING).exists()
+    }
+
     /// Reports whether the member has never completed a start.
     pub fn is_unused(&self) -> bool {
         self.path.join(UNUSED).exists()
     }
 
     /// Notes that the member has data from now on.
-    pub fn mark_used(&self) -> Result<(), MemberDirError> {
+    pub fn mark_used(&self, roles: &str) -> Result<(), MemberDirError> {
         let marker = self.path.join(UNUSED);
         if marker.exists() {
+            write_file(&self.path.join(ROLES), roles)?;
             fs::remove_file(&marker).map_err(io_error("delete", &marker))?;
             file::sync_dir(&self.path).map_err(io_error("sync", &self.path))?;
         }
@@ -354,6 +452,22 @@ impl MemberDir {
         }
     }
 
+    /// Records the progress that another member has announced.
+    pub fn set_progress(&self, other: u16, progress: &Progress) -> Result<(), MemberDirError> {
+        let path = self.path.join(format!("{PROGRESS}{other}"));
+        borsh::to_vec(progress)
+            .and_then(|bytes| file::write_atomically(&path, &bytes, Access::Owner))
+            .map_err(io_error("write", &path))
+    }
+
+    /// Returns the progress that another member has announced last; empty if it has announced none.
+    pub fn progress(&self, other: u16) -> Progress {
+        let bytes = fs::read(self.path.join(format!("{PROGRESS}{other}")));
+        bytes
+            .and_then(|bytes| borsh::from_slice(&bytes))
+            .unwrap_or_default()
+    }
+
     /// Returns the error for missing data.
     pub fn lost(&self) -> MemberDirError {
         MemberDirError::Lost {
@@ -361,19 +475,6 @@ impl MemberDir {
             path: self.path.clone(),
         }
     }
-}
-
-/// Records in the directory of a member that another one has data.
-pub fn mark_bootstrapped(dir: &Path, other: u16) -> Result<(), MemberDirError> {
-    if !has_bootstrap_mark(dir, other) {
-        write_file(&dir.join(format!("{BOOTSTRAPPED}{other}")), "")?;
-    }
-    Ok(())
-}
-
-/// Reports whether [`mark_bootstrapped`] has recorded another member.
-pub fn has_bootstrap_mark(dir: &Path, other: u16) -> bool {
-    dir.join(format!("{BOOTSTRAPPED}{other}")).exists()
 }
 
 /// New directory of a member, with its key in memory.
@@ -406,32 +507,6 @@ impl NewMemberDir {
     }
 }
 
-/// Member that the cluster does not know yet.
-pub(crate) struct PreparedMember {
-    dir: NewMemberDir,
-    cluster: Hash,
-    keeper: Zeroizing<String>,
-    is_of_validator: bool,
-}
-
-impl PreparedMember {
-    pub(crate) fn public_key(&self) -> PublicKey {
-        SecretKey::from_seed(&self.dir.seed).public_key()
-    }
-
-    /// Writes the files of the member after the cluster has added it.
-    pub(crate) fn complete(self, members: Vec<ClusterMember>) -> Result<(), MemberDirError> {
-        let settings = ClusterSettings {
-            id: self.cluster,
-            members,
-        };
-        if self.is_of_validator {
-            write_file(&self.dir.path.join(VALIDATOR), "")?;
-        }
-        self.dir.write(&settings, &self.keeper)
-    }
-}
-
 /// Directory of a member that joins with a token. Renaming its key to `member.key` completes the join.
 pub(crate) struct JoiningDir {
     path: PathBuf,
@@ -459,12 +534,14 @@ impl JoiningDir {
     pub(crate) fn complete(
         self,
         settings: &ClusterSettings,
-        keeper: &Seed,
+        keeper: Option<&Seed>,
     ) -> Result<(), MemberDirError> {
-        let keeper = encode_seed(keeper);
+        let keeper = keeper.map(|seed| encode_seed(seed));
         for (name, content) in [
             (SETTINGS, &*settings.to_text()),
-            (KEEPER_KEY, &keeper),
+            keeper
+                .as_ref()
+                .map_or((ROLES, OBELISK_ONLY), |keeper| (KEEPER_KEY, keeper)),
             (UNUSED, ""),
         ] {
             write_file(&self.path.join(name), content)?;
@@ -484,11 +561,24 @@ pub fn check_members(members: &[ClusterMember]) -> Result<(), String> {
         return Err("the members are not sorted by their numbers".to_owned());
     }
     let addresses = members.iter();
-    let addresses = addresses.flat_map(|member| [&member.client_address, &member.peer_address]);
+    let peers = addresses.clone().map(|member| (&member.peer_address, true));
+    // Members on different machines may listen for clients at the same local address.
+    let is_local = |address: &str| {
+        address
+            .parse()
+            .is_ok_and(|at: SocketAddr| at.ip().is_loopback() || at.ip().is_unspecified())
+    };
+    let clients =
+        addresses.map(|member| (&member.client_address, !is_local(&member.client_address)));
     let mut known = BTreeSet::new();
-    for address in addresses {
+    for (address, is_exclusive) in peers.chain(clients) {
         check_address(address)?;
-        if !known.insert(address) {
+        let is_taken = if is_exclusive {
+            !known.insert(address)
+        } else {
+            known.contains(address)
+        };
+        if is_taken {
             return Err(format!(
                 "the address {address} occurs twice; each member needs two addresses of its own"
             ));
@@ -525,7 +615,7 @@ impl std::str::FromStr for MemberAddresses {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (client, peer) = text
             .split_once(',')
-            .ok_or("expected two addresses, such as 10.0.0.1:5432,10.0.0.1:9092")?;
+            .ok_or("expected two addresses, such as 10.0.0.1:5432,10.0.0.1:26659")?;
         Ok(Self {
             client: client.to_owned(),
             peer: peer.to_owned(),
@@ -571,6 +661,6 @@ fn fill_random(bytes: &mut [u8]) -> Result<(), MemberDirError> {
     })
 }
 
-fn write_file(path: &Path, content: &str) -> Result<(), MemberDirError> {
+pub(crate) fn write_file(path: &Path, content: &str) -> Result<(), MemberDirError> {
     file::write_atomically(path, content.as_bytes(), Access::Owner).map_err(io_error("write", path))
 }

@@ -8,19 +8,22 @@
 mod client;
 mod dir;
 pub mod frame;
+mod growth;
 mod message;
+mod recovery;
 pub mod tls;
 mod token;
 
 pub use client::{ChangeClusterError, ClusterClient, KnownMember};
 pub use dir::{
     ADDRESS_BYTES_MAX, ClusterMember, ClusterSettings, MEMBER_COUNT_MAX, MemberAddresses,
-    MemberDir, MemberDirError, check_address, check_members, has_bootstrap_mark, load_keeper_key,
-    mark_bootstrapped,
+    MemberDir, MemberDirError, check_address, check_members, load_keeper_key,
 };
+pub use growth::{refuse_growth, request_growth, take_growth_request};
 pub use message::{
-    Admission, JoinRole, MemberEntry, MemberStatus, NewMember, OBELISK_WORKER_ID_MIN,
-    ObeliskMember, REQUEST_TAG, RESPONSE_TAG, RESPONSE_TIMEOUT, Request, Response,
-    SERVICE_BYTES_MAX, UNKNOWN_MEMBER_TAG,
+    Admission, GroupState, JoinRole, MemberEntry, MemberServices, MemberStatus, NetworkProfile,
+    NewMember, Profile, Progress, REQUEST_TAG, RESPONSE_TAG, RESPONSE_TIMEOUT, Request, Response,
+    SERVICE_BYTES_MAX, SharedFile, UNKNOWN_MEMBER_TAG,
 };
-pub use token::{InvalidToken, JoinError, JoinToken};
+pub use recovery::{FenceError, Recovery};
+pub use token::{InvalidToken, Invitation, JoinError, JoinToken, TOKEN_PREFIX};

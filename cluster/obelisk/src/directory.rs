@@ -5,16 +5,14 @@
 //! OBELISK          identity: format, worker id, inode number and creation time
 //! OBELISK.new      next identity, until it is renamed
 //! scarab           its size is the high-water mark of Scarab ids, in milliseconds since 2025
-//! sequences/NAME   its size is the high-water mark of a sequence, in 4,096 numbers
 //! ```
 //!
-//! The files of high-water marks are sparse and take no space.
+//! The file of the high-water mark is sparse and takes no space.
 //!
 //! Invariants:
 //! - a directory is complete once `OBELISK` exists, and no id is issued before;
 //! - the file of a high-water mark only grows.
 
-use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -26,31 +24,14 @@ use crate::clock::ScarabTime;
 use crate::error::{OpenError, io_error};
 use crate::id::WorkerId;
 use crate::identity::{IDENTITY, IDENTITY_NEW, Identity};
-use crate::sequence::{SEQUENCE_COUNT_MAX, SequenceMark, SequenceName};
 
 const LOCK: &str = "LOCK";
 const SCARAB: &str = "scarab";
-const SEQUENCES: &str = "sequences";
-
-/// High-water marks of a worker, as read at its start.
-#[derive(Debug)]
-pub(crate) struct HighWaterMarks {
-    pub(crate) scarab: ScarabTime,
-    pub(crate) sequences: BTreeMap<SequenceName, SequenceMark>,
-}
-
-/// Increase of a high-water mark to a value that is not durable yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum MarkIncrease {
-    Scarab {
-        from: ScarabTime,
-        to: ScarabTime,
-    },
-    Sequence {
-        name: SequenceName,
-        from: SequenceMark,
-        to: SequenceMark,
-    },
+/// Increase of the high-water mark to a value that is not durable yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MarkIncrease {
+    pub(crate) from: ScarabTime,
+    pub(crate) to: ScarabTime,
 }
 
 /// Locked directory of a worker.
@@ -64,12 +45,12 @@ pub(crate) struct Directory {
 
 impl Directory {
     /// Locks the directory and reads its high-water marks. Creates it if it does not exist.
-    pub(crate) fn open(path: &Path, worker: WorkerId) -> Result<(Self, HighWaterMarks), OpenError> {
+    pub(crate) fn open(path: &Path, worker: WorkerId) -> Result<(Self, ScarabTime), OpenError> {
         make_dir(path)?;
         let (lock, identity) = lock_and_identify(path)?;
         let incarnation = match identity {
             None => {
-                create_marks(path)?;
+                create_mark(path)?;
                 0
             }
             Some(found) if !found.is_original => {
@@ -87,7 +68,7 @@ impl Directory {
             }
             Some(found) => found.incarnation,
         };
-        let marks = read_marks(path)?;
+        let mark = read_mark(path)?;
         let mut directory = Self {
             path: path.to_owned(),
             worker,
@@ -95,24 +76,7 @@ impl Directory {
             _lock: lock,
         };
         directory.renew_identity()?;
-        Ok((directory, marks))
-    }
-
-    /// Assigns another worker id to a copied or restored directory.
-    pub(crate) fn reassign_id(path: &Path, worker: WorkerId) -> Result<(), OpenError> {
-        let (_lock, identity) = lock_and_identify(path)?;
-        let identity = identity.ok_or_else(|| OpenError::CorruptFile {
-            path: path.join(IDENTITY),
-            cause: "it is missing",
-        })?;
-        if identity.worker == worker {
-            return Err(OpenError::SameWorker {
-                dir: path.to_owned(),
-                worker,
-            });
-        }
-        read_marks(path)?;
-        Identity::write(path, worker, identity.incarnation + 1)
+        Ok((directory, mark))
     }
 
     /// Replaces the identity file, so that older copies of it are recognized.
@@ -121,27 +85,13 @@ impl Directory {
         Identity::write(&self.path, self.worker, self.incarnation)
     }
 
-    /// Raises a high-water mark durably. After an error, the state of the file is unknown.
-    pub(crate) fn raise_mark(&self, increase: &MarkIncrease) -> std::io::Result<()> {
-        match increase {
-            MarkIncrease::Scarab { from, to } => {
-                extend_file(&self.path.join(SCARAB), from.get(), to.get())
-            }
-            MarkIncrease::Sequence { name, from, to } => {
-                let dir = self.path.join(SEQUENCES);
-                let path = dir.join(name.as_str());
-                if *from == SequenceMark::ZERO {
-                    // The file may exist after a power failure during its creation.
-                    OpenOptions::new()
-                        .write(true)
-                        .create(true)
-                        .truncate(false)
-                        .open(&path)?;
-                    sync_dir(&dir)?;
-                }
-                extend_file(&path, from.get(), to.get())
-            }
-        }
+    /// Raises the high-water mark durably. After an error, the state of the file is unknown.
+    pub(crate) fn raise_mark(&self, increase: MarkIncrease) -> std::io::Result<()> {
+        extend_file(
+            &self.path.join(SCARAB),
+            increase.from.get(),
+            increase.to.get(),
+        )
     }
 }
 
@@ -175,10 +125,7 @@ fn lock_and_identify(dir: &Path) -> Result<(LockFile, Option<Identity>), OpenErr
             .map_err(io_error("reading directory", dir))?
             .file_name();
         let is_known = name.to_str().is_some_and(|name| {
-            matches!(
-                name,
-                LOCK | IDENTITY | IDENTITY_NEW | SCARAB | SEQUENCES | "lost+found"
-            )
+            matches!(name, LOCK | IDENTITY | IDENTITY_NEW | SCARAB | "lost+found")
         });
         if !is_known {
             return Err(not_obelisk(dir, &name));
@@ -197,8 +144,7 @@ fn not_obelisk(dir: &Path, found: &std::ffi::OsStr) -> OpenError {
 
 /// Creates the files of a new directory. Some exist after a power failure during an earlier
 /// attempt.
-fn create_marks(dir: &Path) -> Result<(), OpenError> {
-    make_dir(&dir.join(SEQUENCES))?;
+fn create_mark(dir: &Path) -> Result<(), OpenError> {
     let path = dir.join(SCARAB);
     // `truncate` would reset the high-water mark.
     let mut options = OpenOptions::new();
@@ -206,8 +152,7 @@ fn create_marks(dir: &Path) -> Result<(), OpenError> {
     let file = file.map_err(io_error("creating", &path))?;
     file.sync_all().map_err(io_error("syncing", &path))?;
     sync_dir(dir).map_err(io_error("syncing", dir))?;
-    let marks = read_marks(dir)?;
-    if marks.scarab == ScarabTime::ZERO && marks.sequences.is_empty() {
+    if read_mark(dir)? == ScarabTime::ZERO {
         Ok(())
     } else {
         Err(OpenError::CorruptFile {
@@ -217,39 +162,18 @@ fn create_marks(dir: &Path) -> Result<(), OpenError> {
     }
 }
 
-fn read_marks(dir: &Path) -> Result<HighWaterMarks, OpenError> {
+fn read_mark(dir: &Path) -> Result<ScarabTime, OpenError> {
     let path = dir.join(SCARAB);
-    let too_large = |path: &Path| OpenError::CorruptFile {
-        path: path.to_owned(),
-        cause: "it is larger than any high-water mark",
-    };
     let size = std::fs::metadata(&path)
         .map_err(io_error("reading", &path))?
         .len();
     if size > ScarabTime::END.get() {
-        return Err(too_large(&path));
+        return Err(OpenError::CorruptFile {
+            path,
+            cause: "it is larger than any high-water mark",
+        });
     }
-    let scarab = ScarabTime::new(size);
-
-    let mut sequences = BTreeMap::new();
-    let dir = dir.join(SEQUENCES);
-    for entry in std::fs::read_dir(&dir).map_err(io_error("reading directory", &dir))? {
-        let entry = entry.map_err(io_error("reading directory", &dir))?;
-        let file_name = entry.file_name();
-        let name = file_name.to_str().and_then(SequenceName::new);
-        let metadata = entry
-            .metadata()
-            .map_err(io_error("reading", &entry.path()))?;
-        let (Some(name), true) = (name, metadata.is_file()) else {
-            return Err(not_obelisk(&dir, &file_name));
-        };
-        let mark = SequenceMark::new(metadata.len()).ok_or_else(|| too_large(&entry.path()))?;
-        sequences.insert(name, mark);
-        if sequences.len() > SEQUENCE_COUNT_MAX {
-            return Err(not_obelisk(&dir, &file_name));
-        }
-    }
-    Ok(HighWaterMarks { scarab, sequences })
+    Ok(ScarabTime::new(size))
 }
 
 /// Creates a directory and its parents, and syncs them.

@@ -1,26 +1,16 @@
-//! Errors of the service, grouped by who must act.
-//!
-//! - The *operator*: all of [`OpenError`]; a wrong clock or a failed disk.
-//! - The *caller*: too many sequences, or a sequence that is used up.
+//! Errors of the service. The operator must act.
 
 use std::path::{Path, PathBuf};
 
 use crate::id::WorkerId;
 use crate::scarab_window::ClockError;
-use crate::sequence::{SEQUENCE_COUNT_MAX, SequenceExhausted};
 
-/// Error of issuing ids or sequence numbers.
+/// Error of issuing ids.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IssueError {
-    /// The clock is wrong. Only Scarab ids need it.
+    /// The clock is wrong.
     #[error(transparent)]
     Clock(#[from] ClockError),
-    /// The sequence has too few numbers left.
-    #[error(transparent)]
-    SequenceExhausted(#[from] SequenceExhausted),
-    /// The sequence is new, and there are too many already.
-    #[error("there are {SEQUENCE_COUNT_MAX} sequences already: use an existing one")]
-    TooManySequences,
     /// A write or sync failed. The state of the files is unknown, so the worker issues
     /// nothing until it restarts.
     #[error("the worker stopped: {cause}; check the disk, then restart it")]
@@ -30,7 +20,7 @@ pub enum IssueError {
     },
 }
 
-/// Error of opening a directory or reassigning its worker id. Nothing in the directory was
+/// Error of opening a directory. Nothing in the directory was
 /// overwritten. The operator must act.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
@@ -69,17 +59,6 @@ pub enum OpenError {
         found: WorkerId,
         /// Worker id that the caller passed.
         expected: WorkerId,
-    },
-    /// The new worker id is the old one.
-    #[error(
-        "{} already has worker id {worker}: reassign it to one that was never used",
-        dir.display()
-    )]
-    SameWorker {
-        /// Path that the caller passed.
-        dir: PathBuf,
-        /// Worker id in the identity file, and the new one.
-        worker: WorkerId,
     },
     /// A newer version of this program wrote the directory.
     #[error(

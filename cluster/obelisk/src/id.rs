@@ -118,7 +118,7 @@ impl Tick {
     }
 }
 
-/// Number of ids or sequence numbers in one request: 1 to 65,536.
+/// Number of ids in one request: 1 to 65,536.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, BorshSerialize)]
 pub struct BatchSize(u32);
 
@@ -152,7 +152,7 @@ impl BorshDeserialize for BatchSize {
 }
 
 /// Consecutive ids of one worker, as an iterator.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ScarabBatch {
     next: ScarabId,
     remaining: u32,
@@ -164,11 +164,6 @@ impl ScarabBatch {
             next: first,
             remaining: size.get(),
         }
-    }
-
-    /// Returns the first of the remaining ids.
-    pub(crate) const fn first(&self) -> ScarabId {
-        self.next
     }
 }
 

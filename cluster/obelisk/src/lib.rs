@@ -1,18 +1,16 @@
 //! Obelisk, the ID service of a cluster.
 //!
-//! An [`Obelisk`] is one *worker*, as in Snowflake. It issues two kinds of numbers, which
-//! no other worker of the cluster issues:
-//! - [`ScarabId`]s: 64 bits of time, worker and sequence, for rows and transactions;
-//! - ranges of numbers of named sequences ([`Obelisk::issue_sequence_numbers`]).
+//! An [`Obelisk`] is one *worker*, as in Snowflake. It issues [`ScarabId`]s: 64 bits of time, worker and sequence, which
+//! no other worker of the cluster issues.
 //!
 //! ```text
-//! Client ─▶ serve ─▶ Obelisk ─▶ ScarabWindow, SequenceWindow    issue from memory
-//!                       └─ sync thread ─▶ file sizes            reserve ahead
+//! Obelisk ─▶ ScarabWindow       issues from memory
+//!    └─ sync thread ─▶ file size    reserves ahead
 //! ```
 //!
-//! The durable state is the *size* of sparse files: a high-water mark below which all
-//! numbers may have been issued. A size changes atomically, so it is never torn and needs
-//! no checksum. A thread raises the high-water marks ahead of use, so that issuing a number
+//! The durable state is the *size* of a sparse file: a high-water mark below which all
+//! ids may have been issued. A size changes atomically, so it is never torn and needs
+//! no checksum. A thread raises the high-water mark ahead of use, so that issuing an id
 //! does not wait for the disk.
 //!
 //! Scarab ids are unique and roughly ordered. They are not a timestamp oracle: a later id
@@ -28,35 +26,21 @@
 //!
 //! Failure model: processes can crash and power failures can happen at any moment; clocks
 //! can be set to any time. A worker refuses a directory that was copied or restored from a
-//! backup, until the operator assigns another worker id with [`Obelisk::reassign_id`]. Not
-//! detected: two workers with the same id; an image of a whole disk, for sequences; an
-//! image of a running machine with its memory. The page "Obelisk, the ID service" of the
-//! book has the details, the file formats and the protocol.
+//! backup. Not detected: two workers with the same id; an image of a running machine with its memory. The page
+//! "Obelisk, the ID service" of the book has the details and the file formats.
 //!
-//! [`ScarabWindow`] and [`SequenceWindow`] contain all rules of issuing and do no IO, so
-//! that tests can simulate them.
+//! [`ScarabWindow`] contains all rules of issuing and does no IO, so that tests can simulate it.
 
-mod client;
 mod clock;
 mod directory;
 mod error;
 mod id;
 mod identity;
-mod protocol;
 mod scarab_window;
-mod sequence;
-mod server;
 mod service;
 
-pub use client::{Client, ClientError};
 pub use clock::{Clock, ClockReading, ScarabTime, SystemClock};
 pub use error::{IssueError, OpenError};
 pub use id::{BatchSize, ScarabBatch, ScarabId, WorkerId};
-pub use protocol::ErrorCode;
 pub use scarab_window::{ClockError, LEAD_MS_MAX, ScarabWindow, SyncAction};
-pub use sequence::{
-    SEQUENCE_COUNT_MAX, SequenceExhausted, SequenceMark, SequenceName, SequenceRange,
-    SequenceWindow,
-};
-pub use server::serve;
 pub use service::Obelisk;

@@ -14,6 +14,7 @@ use crate::error::CommitError;
 use crate::header::PartitionId;
 use crate::pyramid::Pyramid;
 use crate::rows::{Anchors, LogKey, ProofValue};
+use crate::rows::{Mark, Marks};
 use crate::snapshot::{PartitionSnapshot, encode};
 
 impl Pyramid {
@@ -40,6 +41,18 @@ impl PartitionSnapshot {
     pub fn find_anchor(&self, count: LeafCount) -> Result<Option<(Anchor, ChainProof)>, ReadError> {
         self.scan_anchors(count, 1)
             .map(|anchors| anchors.into_iter().next())
+    }
+
+    /// Reports whether the partition comes from a backup or a recovery, and has anchored no record that it has added since.
+    /// Its journal may then have records that it lacks.
+    pub fn is_restored(&self) -> Result<bool, ReadError> {
+        let anchored = self
+            .latest_anchor()?
+            .map_or(0, |(anchor, _)| anchor.count.get());
+        Ok(self
+            .reader()
+            .get::<Marks, _>(&Mark::Restored(self.id), Ok)?
+            .is_some_and(|restored| anchored <= restored.0))
     }
 
     /// Returns the last anchor.

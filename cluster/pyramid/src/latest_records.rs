@@ -19,6 +19,7 @@ use pyralog_types::Datum;
 use pyralog_types::command::{KEY_PREFIX_BYTES, Key, TableId, Write};
 
 use crate::committer::commit_alone;
+use crate::error::CommitError;
 use crate::error::MaintenanceError;
 use crate::header::{ClusterId, PartitionId};
 use crate::prune::own_command;
@@ -127,7 +128,8 @@ impl Pyramid {
             let write = commit_to_latest(self.cluster(), latest);
             (bits, own_command(&snapshot, clock_time(), write)?)
         };
-        self.replicate(log, &command).await?;
+        self.replicate(log, log.term().map_err(CommitError::from)?, &command)
+            .await?;
         Ok(Some(bits))
     }
 }

@@ -59,7 +59,7 @@ mod storage;
 mod tamper;
 mod verify;
 
-pub use archive::{ArchiveGuard, ArchivingError};
+pub use archive::{ArchiveDifference, ArchiveGuard, ArchiveRun, ArchivingError};
 pub use erasure::{ColumnErasure, ErasedColumns, Erasure};
 pub use error::{CommitError, MaintenanceError, OpenError, Rejection, SnapshotError};
 pub use header::{ClusterId, PartitionId};

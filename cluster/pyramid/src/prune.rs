@@ -51,8 +51,8 @@ impl Pyramid {
     /// Deletes the content that the partition no longer retains.
     pub fn delete_unretained(&self, id: PartitionId) -> Result<(), MaintenanceError> {
         self.delete_expired_sessions(id)?;
-        let archive = self.lock_archive();
-        let oldest = self.recall_unretained(id)?;
+        let mut archive = self.lock_archive();
+        let oldest = self.recall_unretained(&mut archive, id)?;
         while self.prune_step(id, oldest)? {}
         drop(archive);
         let database = &self.shared.database;

@@ -290,12 +290,16 @@ impl Pyramid {
         if length > COMMAND_BYTES_MAX {
             return Err(CommitError::TooLong);
         }
+        let archive = self.recall_erased(partition, &command).await?;
         if let Some(log) = self.log.get() {
             let _shared = self.replication_lock.read().await;
-            return self.replicate(&**log, &command).await;
+            let term = archive
+                .as_ref()
+                .and_then(|archive| archive.term)
+                .map_or_else(|| log.term(), Ok)?;
+            return self.replicate(&**log, term, &command).await;
         }
         let hash = hash_command(&command);
-        let archive = self.recall_erased(partition, &command).await?;
         // The minimum also limits the number of commands, so that the queue is never full.
         let least = QUEUE_KIBIBYTES_MAX / QUEUE_COUNT_MAX;
         let kibibytes = u32::try_from(length / 1024 + 1).unwrap_or(u32::MAX);

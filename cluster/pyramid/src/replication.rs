@@ -15,30 +15,42 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use futures::future::BoxFuture;
+use pyralog_archive::Location;
 use pyralog_kv::{Durability, ReadError, StoreStopped};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{Domain, LeafCount};
 use pyralog_types::command::{Command, CommandId};
 
+use crate::archive::write::ArchiveWrite;
 use crate::commit_group::CommitGroup;
 use crate::committer::write_group;
 use crate::error::{CommitError, MaintenanceError, Rejection};
 use crate::header::PartitionId;
 use crate::pyramid::{Applied, Pyramid};
 use crate::rows::{CommandOutcome, Partitions, SessionKey, Sessions};
+use crate::rows::{Mark, MarkValue, Marks};
 use crate::snapshot::PartitionSnapshot;
 
 /// First byte of a replicated command of a client.
 const COMMAND: u8 = 0;
-/// First byte of a replicated anchor. Entries with any other first byte do not change the partition.
+/// First byte of a replicated anchor.
 const ANCHOR: u8 = 1;
+
+/// First byte of a change of the archive. Entries with any other first byte do not change the partition.
+pub(crate) const ARCHIVE: u8 = 2;
 
 /// Log that replicates the commands and anchors of a partition. Only the leader proposes them.
 pub trait CommandLog: Send + Sync {
-    /// Replicates an encoded entry. Returns the result of [`Pyramid::apply`] on this member. An empty entry
-    /// changes nothing.
-    fn propose(&self, entry: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>>;
+    /// Returns the term in which this member leads.
+    fn term(&self) -> Result<u64, LogError>;
+
+    /// Replicates an encoded entry, if this member still leads in this term. Returns the result of [`Pyramid::apply`] on
+    /// this member. An empty entry changes nothing.
+    fn propose(&self, term: u64, entry: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>>;
+
+    /// Checks that all other members can use an archive. The error names one that cannot.
+    fn check_archive<'a>(&'a self, location: &'a Location) -> BoxFuture<'a, Result<(), String>>;
 }
 
 /// Error of replicating a command.
@@ -82,7 +94,13 @@ impl PartitionSnapshot {
 impl Pyramid {
     /// Replicates the commands of a partition by a log from now on.
     pub fn set_log(&self, log: std::sync::Arc<dyn CommandLog>) {
-        let is_first = self.log.set(log).is_ok();
+        let is_first = self
+            .shared
+            .archive
+            .log
+            .set(std::sync::Arc::clone(&log))
+            .and(self.log.set(log))
+            .is_ok();
         debug_assert!(is_first, "a pyramid has one log");
     }
 
@@ -90,9 +108,10 @@ impl Pyramid {
     pub(crate) async fn replicate(
         &self,
         log: &dyn CommandLog,
+        term: u64,
         command: &Command,
     ) -> Result<Applied, CommitError> {
-        self.propose(log, COMMAND, command).await
+        propose(log, term, COMMAND, command).await
     }
 
     /// Replicates a verified anchor of the first `count` records.
@@ -102,25 +121,9 @@ impl Pyramid {
         count: LeafCount,
         proof: &ChainProof,
     ) -> Result<(), CommitError> {
-        self.propose(log, ANCHOR, &(count, proof)).await.map(drop)
-    }
-
-    async fn propose(
-        &self,
-        log: &dyn CommandLog,
-        kind: u8,
-        content: &impl BorshSerialize,
-    ) -> Result<Applied, CommitError> {
-        let mut entry = Vec::with_capacity(1 + borsh::object_length(content).unwrap_or(0));
-        entry.push(kind);
-        let written = content.serialize(&mut entry);
-        written.expect("writing to memory cannot fail");
-        let reply = log.propose(entry).await?;
-        match borsh::from_slice(&reply) {
-            Ok(Reply::Applied(version)) => Ok(Applied { version }),
-            Ok(Reply::Rejected(rejection)) => Err(rejection.into()),
-            Ok(Reply::Invalid) | Err(_) => Err(CommitError::Closed),
-        }
+        propose(log, log.term()?, ANCHOR, &(count, proof))
+            .await
+            .map(drop)
     }
 
     /// Applies entries of the log in their order, and stores the position after them. Returns a reply
@@ -137,6 +140,21 @@ impl Pyramid {
         let mut has_erased = false;
         for entry in entries {
             let (kind, content) = entry.as_ref().split_first().unwrap_or((&u8::MAX, &[]));
+            if *kind == ARCHIVE
+                && let Ok((number, write)) = borsh::from_slice::<(u64, ArchiveWrite)>(content)
+            {
+                write_group(
+                    &self.shared,
+                    &mut partitions,
+                    group,
+                    Durability::WithNextSync,
+                )?;
+                self.shared
+                    .apply_archive(number, &write, Durability::WithNextSync)?;
+                group = CommitGroup::new(&self.shared.database);
+                replies.push(Reply::Applied(LeafCount::default()));
+                continue;
+            }
             if *kind == ANCHOR {
                 let anchor: Result<(LeafCount, ChainProof), _> = borsh::from_slice(content);
                 replies.push(anchor.map_or(Reply::Invalid, |(count, proof)| {
@@ -226,17 +244,50 @@ impl Pyramid {
     /// Makes a copy of a database independent: it changes by its own commands from now on, and contains
     /// the archived history itself.
     pub fn detach(&self) -> Result<(), MaintenanceError> {
+        self.end_replication()?;
+        self.detach_archive()
+    }
+
+    /// Lets a database change by its own commands from now on. It [may lack](PartitionSnapshot::is_restored) anchored records.
+    pub fn end_replication(&self) -> Result<(), MaintenanceError> {
         for id in self.partition_ids() {
+            let mut batch = self.shared.database.batch();
+            batch.put::<Marks>(
+                &Mark::Restored(id),
+                &MarkValue(self.snapshot(id)?.version().get()),
+            );
+            self.shared
+                .write(batch, Durability::Synced, "marking a copy")
+                .map_err(CommitError::from)?;
             if !self.position(id).is_empty() {
                 self.set_position(id, &[])?;
             }
         }
-        self.detach_archive()
+        Ok(())
     }
 
     /// Makes everything durable that was applied before the call.
     pub fn sync(&self) -> Result<(), StoreStopped> {
         let batch = self.shared.database.batch();
         self.shared.write(batch, Durability::Synced, "syncing")
+    }
+}
+
+/// Replicates an entry of a kind, and waits for its result.
+pub(crate) async fn propose(
+    log: &dyn CommandLog,
+    term: u64,
+    kind: u8,
+    content: &impl BorshSerialize,
+) -> Result<Applied, CommitError> {
+    let mut entry = Vec::with_capacity(1 + borsh::object_length(content).unwrap_or(0));
+    entry.push(kind);
+    let written = content.serialize(&mut entry);
+    written.expect("writing to memory cannot fail");
+    let reply = log.propose(term, entry).await?;
+    match borsh::from_slice(&reply) {
+        Ok(Reply::Applied(version)) => Ok(Applied { version }),
+        Ok(Reply::Rejected(rejection)) => Err(rejection.into()),
+        Ok(Reply::Invalid) | Err(_) => Err(CommitError::Closed),
     }
 }

@@ -66,14 +66,14 @@ impl PartitionSnapshot {
     /// Creates a proof file of a record, and of the earlier versions of its row if `scope` says so.
     /// It shows the fields with a column for whose position `is_shown` returns `true`.
     ///
-    /// Each version has its first anchor, which is the oldest evidence of it.
+    /// Each version has its first anchor in the journal of the latest one, which is the oldest evidence of it there.
     pub fn prove_row(
         &self,
         record: LeafIndex,
         scope: ProofScope,
         is_shown: impl Fn(usize) -> bool,
     ) -> Result<RowProof, ProveError> {
-        let parts = self.collect_versions(record, scope, is_shown)?;
+        let parts = self.collect_versions(record, record, scope, is_shown)?;
         parts.into_proof().ok_or(ProveError::TooLong)
     }
 
@@ -86,7 +86,7 @@ impl PartitionSnapshot {
         is_shown: impl Fn(usize) -> bool,
         bits: LatestBits,
     ) -> Result<RowProof, ProveError> {
-        let mut parts = self.collect_versions(record, scope, is_shown)?;
+        let mut parts = self.collect_versions(record, bits.commitment, scope, is_shown)?;
         let (_, version) = &parts.records[0];
         if version.record.head.operation == Operation::Delete {
             return Err(ProveError::NotLatest(record));
@@ -103,13 +103,20 @@ impl PartitionSnapshot {
         parts.into_proof().ok_or(ProveError::TooLong)
     }
 
+    /// Collects the versions of a row for a file whose last record is `newest`.
     fn collect_versions(
         &self,
         record: LeafIndex,
+        newest: LeafIndex,
         scope: ProofScope,
         is_shown: impl Fn(usize) -> bool,
     ) -> Result<Parts, ProveError> {
-        let mut parts = Parts::default();
+        let anchor = self.find_anchor(LeafCount::new(newest.get().saturating_add(1)))?;
+        let fork = anchor.and_then(|(anchor, _)| anchor.fork());
+        let mut parts = Parts {
+            fork_point: fork.map_or(0, |fork| fork.records.get()),
+            ..Parts::default()
+        };
         let mut next = Some(record);
         while let Some(index) = next {
             let Some(version) = self.prove_record(index, &is_shown, &mut parts)? else {
@@ -154,7 +161,9 @@ impl PartitionSnapshot {
             .schemas()
             .get(entry.key(), row.schema)
             .map_err(corrupt)?;
-        let Some((anchor, proof)) = self.find_anchor(LeafCount::new(index.get() + 1))? else {
+        let Some((anchor, proof)) =
+            self.find_anchor(LeafCount::new(index.get().max(parts.fork_point) + 1))?
+        else {
             let anchored = self.latest_anchor()?.map(|(anchor, _)| anchor.count);
             return Err(ProveError::NotAnchored {
                 record: index,
@@ -194,6 +203,8 @@ impl PartitionSnapshot {
 /// Parts of a proof file.
 #[derive(Default)]
 struct Parts {
+    /// Number of records up to which the anchors are in other journals.
+    fork_point: u64,
     anchors: BTreeMap<LeafCount, ChainProof>,
     schemas: BTreeMap<SchemaHash, Schema>,
     /// Records with the number of records of their anchors.

@@ -3,7 +3,7 @@
 //! Every key begins with the partition, so the rows of a partition are adjacent in each family.
 //! Numbers in keys are big-endian.
 
-use borsh::BorshDeserialize as _;
+use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_kv::AccessPattern::{PointReads, RangeScans};
 use pyralog_kv::{Family, RowError, RowKey, RowValue, Rows};
 use pyralog_primitives::chain_proof::ChainProof;
@@ -537,5 +537,47 @@ impl IndexTarget {
         key.extend_from_slice(&[0; KEY_PREFIX_BYTES / 2]);
         key.extend_from_slice(columns);
         Ok(key)
+    }
+}
+
+/// Numbers that belong to no record.
+pub(crate) enum Marks {}
+
+impl Rows for Marks {
+    const FAMILY: Family = Family::META;
+    type Key<'a> = Mark;
+    type Value<'a> = MarkValue;
+}
+
+/// Key of a mark. It comes before the other rows of its family.
+#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) enum Mark {
+    /// Number of the last change of the archive.
+    ArchiveWrite,
+    /// Number of records that a partition had when it was last copied or recovered.
+    Restored(PartitionId),
+}
+
+impl RowKey<'_> for Mark {
+    fn write(&self, row: &mut Vec<u8>) {
+        self.serialize(row).expect("writing to memory cannot fail");
+    }
+
+    fn read(row: &[u8]) -> Result<Self, RowError> {
+        borsh::from_slice(row).map_err(|_| RowError::Invalid)
+    }
+}
+
+pub(crate) struct MarkValue(pub(crate) u64);
+
+impl RowValue<'_> for MarkValue {
+    fn write(&self, row: &mut Vec<u8>) {
+        row.extend_from_slice(&self.0.to_le_bytes());
+    }
+
+    fn read(row: &[u8]) -> Result<Self, RowError> {
+        Ok(Self(u64::from_le_bytes(
+            row.try_into().map_err(|_| RowError::Length)?,
+        )))
     }
 }

@@ -10,9 +10,11 @@ use std::sync::Arc;
 use futures::{Stream, StreamExt as _};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftSnapshotBuilder, SnapshotMeta};
+use openraft_rt_tokio::TokioRuntime;
 
 use crate::blocking::run_blocking;
 use crate::format::entry_bytes;
+use crate::log::GroupLog;
 use crate::progress::Progress;
 use crate::state_machine::{Applied, SnapshotInstaller, StateMachine};
 use crate::types::{Entry, LogId, Member, MemberId, StoredMembership, Types};
@@ -85,6 +87,29 @@ impl Applier {
             }
         }
         Ok(())
+    }
+
+    /// Applies all entries of a log that the state machine lacks, and syncs it.
+    pub(crate) fn replay(mut self, log: &GroupLog) -> io::Result<()> {
+        loop {
+            let next = self
+                .applied
+                .as_ref()
+                .map_or(0, |applied| applied.last.index + 1);
+            let entries = log.read(&(next..u64::MAX), RUN_BYTES_MAX)?;
+            match entries.first() {
+                None => return self.machine.sync(),
+                Some(first) if first.log_id.index > next => {
+                    return Err(io::Error::other(format!("the log lacks entry {next}")));
+                }
+                Some(_) => {}
+            }
+            let mut run = Run::<TokioRuntime>::default();
+            for entry in entries {
+                run.push(entry, None);
+            }
+            self.apply_run(run)?;
+        }
     }
 
     fn meta(&self) -> Meta {

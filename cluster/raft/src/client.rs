@@ -39,6 +39,8 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Network of a group.
 pub(crate) struct Network<Rt> {
     pub(crate) group: GroupId,
+    /// Class of the requests with entries.
+    pub(crate) log_class: Class,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) heartbeats: Arc<Heartbeats<Rt>>,
     pub(crate) progress: Arc<Progress>,
@@ -62,7 +64,7 @@ impl<Rt: AsyncRuntime> RaftNetworkFactory<Types<Rt>> for Network<Rt> {
     type Network = Client<Rt>;
 
     async fn new_client(&mut self, id: MemberId, member: &Member) -> Client<Rt> {
-        self.client(id, member, Class::Log)
+        self.client(id, member, self.log_class)
     }
 
     async fn new_heartbeat_client(&mut self, id: MemberId, member: &Member) -> Client<Rt> {
@@ -135,7 +137,7 @@ impl<Rt: AsyncRuntime> Client<Rt> {
         }
         let mebibytes = borsh::object_length(&append).unwrap_or(0) >> 20;
         let timeout = APPEND_TIMEOUT + Duration::from_secs(mebibytes as u64);
-        let response = Rt::timeout(timeout, self.call(Class::Log, Request::Append(append))).await;
+        let response = Rt::timeout(timeout, self.call(self.class, Request::Append(append))).await;
         let response =
             response.map_err(|_| unreachable(format!("no response within {timeout:?}")))?;
         match response.map_err(unreachable)? {

@@ -220,6 +220,12 @@ impl<Rt: AsyncRuntime> Group<Rt> {
         self.progress.applied_index()
     }
 
+    /// Returns an index up to which the log of this member is committed and durable. So no later start finds a shorter one.
+    pub async fn durable_index(&self) -> Option<u64> {
+        let index = self.applied_index().min(self.log.last()?.index);
+        self.log.sync().await.ok().map(|()| index)
+    }
+
     /// Waits until the state machine of this member has applied the entry with this index.
     pub async fn wait_until_applied(&self, index: u64) {
         self.progress.wait_until_applied(index).await;

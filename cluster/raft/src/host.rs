@@ -22,6 +22,7 @@ use crate::server::Transfer;
 use crate::state_machine::StateMachine;
 use crate::tcp::TcpNetwork;
 use crate::ticker::Ticker;
+use crate::transport::Class;
 use crate::transport::Transport;
 use crate::types::{GroupId, MemberId, Types};
 
@@ -31,6 +32,8 @@ pub struct RaftHost<Rt: AsyncRuntime = TokioRuntime>(pub(crate) Arc<Inner<Rt>>);
 pub(crate) struct Inner<Rt: AsyncRuntime> {
     member: MemberId,
     logs: LogStore,
+    /// Logs of the isolated groups.
+    isolated_logs: Mutex<Vec<LogStore>>,
     transport: Arc<dyn Transport>,
     heartbeats: Arc<Heartbeats<Rt>>,
     pub(crate) ticker: Arc<Ticker<Rt>>,
@@ -80,7 +83,8 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             groups: RwLock::default(),
             starting: tokio::sync::Mutex::default(),
             transfers: Mutex::default(),
-            proposed_memory: Arc::new(Semaphore::new(PROPOSED_KIBIBYTES_MAX as usize)),
+            proposed_memory: new_proposed_memory(),
+            isolated_logs: Mutex::default(),
             service: OnceLock::new(),
             forwarded: OnceLock::new(),
         });
@@ -103,6 +107,28 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         machine: Arc<dyn StateMachine>,
         timing: ElectionTiming,
     ) -> Result<Group<Rt>, StartError> {
+        self.start(id, machine, timing, None).await
+    }
+
+    /// Like [`Self::start_group`], for a group that must not wait behind the long commands of others: it has its own log
+    /// files, connections and memory.
+    pub async fn start_isolated_group(
+        &self,
+        id: GroupId,
+        machine: Arc<dyn StateMachine>,
+        logs: LogStore,
+    ) -> Result<Group<Rt>, StartError> {
+        self.start(id, machine, ElectionTiming::Fast, Some(logs))
+            .await
+    }
+
+    async fn start(
+        &self,
+        id: GroupId,
+        machine: Arc<dyn StateMachine>,
+        timing: ElectionTiming,
+        own_logs: Option<LogStore>,
+    ) -> Result<Group<Rt>, StartError> {
         let _starting = self.0.starting.lock().await;
         if self.group(id).is_some() {
             return Err(StartError::Running(id));
@@ -111,12 +137,21 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         let config = timing.config(id);
         let election_timeout = config.election_timeout_max;
         let config = config.validate().map_err(io::Error::other);
-        let log = self.0.logs.group(id).map_err(unreadable)?;
+        let log = own_logs
+            .as_ref()
+            .unwrap_or(&self.0.logs)
+            .group(id)
+            .map_err(unreadable)?;
         let applier = Applier::new(Arc::clone(&machine)).map_err(unreadable)?;
         let progress = Arc::clone(&applier.progress);
         let network = Network {
             progress: Arc::clone(&progress),
             group: id,
+            log_class: if own_logs.is_some() {
+                Class::IsolatedLog(id)
+            } else {
+                Class::Log
+            },
             transport: Arc::clone(&self.0.transport),
             heartbeats: Arc::clone(&self.0.heartbeats),
         };
@@ -137,9 +172,18 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
             machine,
             progress,
             transport: Arc::clone(&self.0.transport),
-            proposed_memory: Arc::clone(&self.0.proposed_memory),
+            proposed_memory: if own_logs.is_some() {
+                new_proposed_memory()
+            } else {
+                Arc::clone(&self.0.proposed_memory)
+            },
             election_timeout: std::time::Duration::from_millis(election_timeout),
         };
+        self.0
+            .isolated_logs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extend(own_logs);
         self.groups_mut().insert(id, group.clone());
         if timing == ElectionTiming::Normal {
             self.0.ticker.add(id, group.raft.clone());
@@ -228,8 +272,19 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
 
     /// Returns the cause if a write of the logs has failed. The process should stop: no group can
     /// continue.
-    pub fn failure(&self) -> Option<&str> {
-        self.0.logs.failure()
+    pub fn failure(&self) -> Option<String> {
+        self.all_logs()
+            .iter()
+            .find_map(|logs| logs.failure().map(str::to_owned))
+    }
+
+    fn all_logs(&self) -> Vec<LogStore> {
+        let isolated = self
+            .0
+            .isolated_logs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        isolated.iter().chain([&self.0.logs]).cloned().collect()
     }
 
     /// Stops all groups and closes the logs.
@@ -237,8 +292,14 @@ impl<Rt: AsyncRuntime> RaftHost<Rt> {
         for group in self.groups() {
             self.stop_group(group.id).await;
         }
-        self.0.logs.clone().close().await;
+        for logs in self.all_logs() {
+            logs.close().await;
+        }
     }
+}
+
+fn new_proposed_memory() -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(PROPOSED_KIBIBYTES_MAX as usize))
 }
 
 /// Purges long logs, one after the other, until the host is dropped.
@@ -257,7 +318,9 @@ async fn compact<Rt: AsyncRuntime>(host: Weak<Inner<Rt>>, compaction: Compaction
             compaction.run(&group).await;
             group.log.shrink_tail();
         }
-        host.0.logs.collect_garbage(mode).await;
+        for logs in host.all_logs() {
+            logs.collect_garbage(mode).await;
+        }
         mode = GcMode::Incremental;
     }
 }

@@ -1,8 +1,8 @@
 //! Multi-Raft: many Raft groups on each member, with one store for all logs.
 //!
 //! A [`RaftHost`] contains the groups of one member. Each [`Group`] has a [`StateMachine`], whose commands
-//! and replies are opaque bytes. All groups share one [`LogStore`] and the connections of one
-//! [`TcpNetwork`]. The consensus itself is that of [`openraft`].
+//! and replies are opaque bytes. Groups share one [`LogStore`] and the connections of one
+//! [`TcpNetwork`], unless they are [isolated](RaftHost::start_isolated_group). The consensus itself is that of [`openraft`].
 //!
 //! # Path of a command
 //!

@@ -46,7 +46,9 @@ use std::thread::{Builder, JoinHandle};
 use pyralog_primitives::Hash;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
+use crate::applier::Applier;
 use crate::blocking::run_blocking;
+use crate::state_machine::StateMachine;
 use crate::types::{Entry, GroupId, LogId, MemberId, Vote};
 use disk::{Disk, SEGMENT_BYTES};
 pub use error::OpenError;
@@ -175,6 +177,17 @@ impl LogStore {
     /// Opens the log of a group, which may be empty.
     pub(crate) fn group(&self, group: GroupId) -> io::Result<GroupLog> {
         GroupLog::open(group, Arc::clone(&self.shared))
+    }
+
+    /// Returns the index of the last entry of a group that does not run.
+    pub fn last_index(&self, group: GroupId) -> io::Result<Option<u64>> {
+        Ok(self.group(group)?.last().map(|last| last.index))
+    }
+
+    /// Applies the rest of the log of a group that will never run again, also the entries that are not known to be
+    /// committed: any of them may have been acknowledged.
+    pub fn replay(&self, group: GroupId, machine: Arc<dyn StateMachine>) -> io::Result<()> {
+        Applier::new(machine)?.replay(&self.group(group)?)
     }
 
     /// Returns the cause if a write has failed. The process should stop: no group can continue.

@@ -25,6 +25,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use pyralog_primitives::codec;
 use pyralog_primitives::{PublicKey, SecretKey};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::message::{Message, Response};
@@ -53,6 +54,8 @@ struct Inner {
     /// Set when a connection with an unknown key is refused.
     has_refused_unknown_key: AtomicBool,
     connections: Mutex<BTreeMap<(MemberId, Class), Connection>>,
+    /// Runtime of the connections, which all groups share.
+    runtime: Option<Handle>,
 }
 
 /// Outgoing connection.
@@ -64,7 +67,7 @@ struct Connection {
 }
 
 impl TcpNetwork {
-    /// Creates the network of the member with this key.
+    /// Creates the network of the member with this key. Its connections use the current runtime, if there is one.
     pub fn new(key: &SecretKey) -> Self {
         Self(Arc::new(Inner {
             tls: Tls::new(key),
@@ -72,6 +75,7 @@ impl TcpNetwork {
             guests: RwLock::default(),
             has_refused_unknown_key: AtomicBool::new(false),
             connections: Mutex::default(),
+            runtime: Handle::try_current().ok(),
         }))
     }
 
@@ -166,7 +170,11 @@ impl TcpNetwork {
             memory: Arc::new(Semaphore::new(REQUEST_KIBIBYTES_MAX as usize)),
         };
         // Ends when the network is dropped, or the member has moved.
-        tokio::spawn(connection::run(self.0.tls.clone(), peer.clone(), queue));
+        self.0
+            .runtime
+            .clone()
+            .unwrap_or_else(Handle::current)
+            .spawn(connection::run(self.0.tls.clone(), peer.clone(), queue));
         connections.insert((peer.id, class), connection.clone());
         connection
     }

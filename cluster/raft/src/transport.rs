@@ -3,6 +3,7 @@
 use futures::future::BoxFuture;
 
 use crate::message::{Message, Response};
+use crate::types::GroupId;
 use crate::types::{Member, MemberId};
 
 /// Member with its id.
@@ -22,6 +23,8 @@ pub(crate) enum Class {
     Control,
     /// Log entries.
     Log,
+    /// Log entries of a group that does not share its connection.
+    IsolatedLog(GroupId),
     Snapshot,
     /// Requests that the layer above forwards.
     Forwarded(ConnectionClass),

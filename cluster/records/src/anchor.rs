@@ -2,6 +2,12 @@
 //!
 //! The chain has a journal for each anchored log, with the number of records and their Merkle
 //! root. Its keeper, the cluster, can only add records to it.
+//!
+//! A database that was restored behind its last anchor continues in a new journal, a *fork*. Its name is that of the first
+//! journal, followed by `.TAG.PARENT.RECORDS`: its own tag, that of the old journal (0 for the first one), and the number of
+//! records that are proved to be the same in both.
+
+use std::fmt;
 
 use pyralog_primitives::action::{Name, Writers};
 use pyralog_primitives::chain_proof::{ChainProof, ChainProofError, Claim};
@@ -33,6 +39,59 @@ pub struct Anchor {
     pub time: TimestampMs,
 }
 
+/// Origin of a journal that continues another one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JournalFork {
+    /// Name of the old journal; of a fork, only up to its tag.
+    pub parent: String,
+    /// Number of records that both have. Later ones of the old journal may be lost.
+    pub records: LeafCount,
+}
+
+impl JournalFork {
+    /// Reads the name of a journal, and returns it with the name of the first one; `None` if it is no fork.
+    fn parse(journal: &str) -> Option<(&str, Self)> {
+        let is_tag = |text: &str| {
+            text.len() == 4
+                && text
+                    .bytes()
+                    .all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+        };
+        let [records, parent, tag, first] = journal.rsplitn(4, '.').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let count: u64 = records.parse().ok()?;
+        if !is_tag(tag) || !(parent == "0" || is_tag(parent)) || count.to_string() != records {
+            return None;
+        }
+        let parent = if parent == "0" {
+            first.to_owned()
+        } else {
+            format!("{first}.{parent}")
+        };
+        Some((
+            first,
+            Self {
+                parent,
+                records: LeafCount::new(count),
+            },
+        ))
+    }
+
+    /// Reports whether this journal is the old one.
+    pub fn has_parent(&self, journal: &Name) -> bool {
+        let name = journal.as_str();
+        let own = Self::parse(name).and_then(|_| name.rsplitn(3, '.').last());
+        own.unwrap_or(name) == self.parent
+    }
+}
+
+impl fmt::Display for JournalFork {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "from {} after {} records", self.parent, self.records)
+    }
+}
+
 /// Error of a proof that shows no anchor.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AnchorError {
@@ -49,6 +108,28 @@ impl Anchor {
     pub fn journal_name(cluster: Hash) -> Name {
         let id = &cluster.to_string()[..CLUSTER_DIGITS];
         Name::new(format!("database.{id}")).expect("hexadecimal digits are allowed in names")
+    }
+
+    /// Returns the name of a fork of `parent` after these records; `None` if it would be too long.
+    pub fn fork_name(parent: &Name, records: LeafCount, tag: u16) -> Option<Name> {
+        let name = parent.as_str();
+        let (first, parent) = match JournalFork::parse(name) {
+            Some((first, _)) => (first, name.rsplit('.').nth(2)?),
+            None => (name, "0"),
+        };
+        Name::new(format!("{first}.{tag:04x}.{parent}.{records}")).ok()
+    }
+
+    /// Returns the origin of the journal; `None` if it is the first one of its database.
+    pub fn fork(&self) -> Option<JournalFork> {
+        JournalFork::parse(self.journal.as_str()).map(|(_, fork)| fork)
+    }
+
+    /// Reports whether the journal is the first one of a cluster, or a fork of it.
+    pub fn belongs_to(&self, cluster: Hash) -> bool {
+        let name = self.journal.as_str();
+        JournalFork::parse(name).map_or(name, |(first, _)| first)
+            == Self::journal_name(cluster).as_str()
     }
 
     /// Verifies a proof of the journal's state for a network.

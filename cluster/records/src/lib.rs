@@ -43,7 +43,7 @@ mod secret;
 mod tree_head_update;
 mod values;
 
-pub use anchor::{Anchor, AnchorError};
+pub use anchor::{Anchor, AnchorError, JournalFork};
 pub use disclosure::{DisclosedField, DisclosedRecord, DisclosedValue, DisclosedValues};
 pub use latest::{BITMAP_CHUNK_BYTES, BitmapChunk, LatestRecords, verify_latest};
 pub use leaf_hasher::{LeafHasher, RecordContent};

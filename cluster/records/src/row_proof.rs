@@ -245,12 +245,13 @@ impl RowProof {
             return Err(RowProofError::Parts("schemas"));
         }
         // All anchors have the same journal.
-        let journal = anchors.first().map(|anchor| &anchor.journal);
-        let is_of = |schema: &Schema| journal == Some(&Anchor::journal_name(schema.cluster));
-        if let Some(journal) = journal
-            && !self.schemas.iter().all(is_of)
+        if let Some(anchor) = anchors.first()
+            && !self
+                .schemas
+                .iter()
+                .all(|schema| anchor.belongs_to(schema.cluster))
         {
-            return Err(RowProofError::OtherJournal(journal.clone()));
+            return Err(RowProofError::OtherJournal(anchor.journal.clone()));
         }
         let mut parts = Parts {
             anchors: anchors.into_iter().map(|anchor| (anchor, false)).collect(),

@@ -1,5 +1,7 @@
 //! Dispatches the requests of other members to the leader or to the query worker.
 
+use std::future::poll_fn;
+
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use pyralog_raft::{MemberId, RequestHandler};
@@ -18,12 +20,14 @@ const LARGE_REQUEST_BYTES: usize = 256 << 10;
 pub(crate) struct ForwardedHandler {
     pub(crate) leader: LocalLeader,
     pub(crate) worker: QueryWorker,
+    /// Runtime of the database, which runs the tasks that a request starts.
+    pub(crate) runtime: Handle,
 }
 
 impl RequestHandler for ForwardedHandler {
     fn handle(&self, from: MemberId, request: Vec<u8>) -> BoxFuture<'static, Vec<u8>> {
-        let handler = self.clone();
-        async move {
+        let (handler, runtime) = (self.clone(), self.runtime.clone());
+        let mut response = async move {
             // A task is registered at the first poll, so that its cancellation cannot overtake it.
             let is_large =
                 request.len() >= LARGE_REQUEST_BYTES && Forwarded::is_for_leader(&request);
@@ -51,6 +55,11 @@ impl RequestHandler for ForwardedHandler {
                 _ => Vec::new(),
             }
         }
+        .boxed();
+        poll_fn(move |context| {
+            let _entered = runtime.enter();
+            response.poll_unpin(context)
+        })
         .boxed()
     }
 }

@@ -5,7 +5,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_members::{
-    Admission, JoinError, JoinRole, NewMember, Request, Response, check_address, load_keeper_key,
+    Admission, JoinError, JoinRole, NewMember, Profile, Request, Response, SERVICE_BYTES_MAX,
+    SharedFile, load_keeper_key,
 };
 use pyralog_primitives::{PublicKey, TimestampMs};
 use pyralog_raft::{MemberId, MembershipError};
@@ -13,11 +14,50 @@ use tokio::task::block_in_place;
 use tracing::info;
 
 use crate::membership::{Membership, refusal};
-use crate::registry::{Registry, RegistryCommand, RegistryResult, TokenEntry};
+use crate::registry::{Registry, RegistryCommand, RegistryResult, TOKEN_USED, TokenEntry};
 
 /// Time for which a token is valid. Too low: it expires while machines are set up. Too high: a leaked
 /// token stays usable for long.
 const TOKEN_LIFETIME_MS: u64 = 60 * 60 * 1_000;
+
+/// Node of a member, as far as those that join need to know it.
+#[derive(Default)]
+pub struct MemberNode {
+    /// Parts that it runs.
+    pub profile: Profile,
+    /// Its genesis document.
+    pub genesis: Option<String>,
+    /// Encrypted key file of its validator.
+    pub validator_key: Option<String>,
+    /// Whether it can sign for a validator.
+    pub can_sign: bool,
+}
+
+impl MemberNode {
+    /// Returns the roles that decide in which groups the member votes.
+    pub(crate) const fn roles(&self) -> &'static str {
+        match (self.profile.network.is_some(), self.profile.has_database) {
+            (true, true) => "network,pyramid",
+            (true, false) => "network",
+            (false, true) => "pyramid",
+            (false, false) => "obelisk",
+        }
+    }
+
+    fn read(&self, file: SharedFile, offset: u32) -> Response {
+        let content = match file {
+            SharedFile::Genesis => &self.genesis,
+            SharedFile::ValidatorKey => &self.validator_key,
+        };
+        match content
+            .as_ref()
+            .and_then(|content| content.as_bytes().get(offset as usize..))
+        {
+            Some(rest) => Response::Content(rest[..rest.len().min(SERVICE_BYTES_MAX / 2)].to_vec()),
+            None => Response::Failed("the member does not have this".to_owned()),
+        }
+    }
+}
 
 pub(crate) fn now() -> TimestampMs {
     let since_epoch = SystemTime::now()
@@ -28,22 +68,18 @@ pub(crate) fn now() -> TimestampMs {
 
 impl Membership {
     pub(crate) fn registry(&self) -> Registry {
-        let registry = self.registry.as_ref();
-        registry
-            .map(|registry| registry.borrow().clone())
-            .unwrap_or_default()
+        self.registry.read(Registry::clone)
     }
 
-    /// Replicates a change, and returns the worker id that it concerns.
+    /// Replicates a change.
     pub(crate) async fn change_registry(
         &self,
         change: RegistryCommand,
-    ) -> Result<u16, MembershipError> {
-        if self.registry.is_none() {
-            let cause = "the cluster of a validator has no join tokens and no Obelisk members; use pyralog cluster add";
-            return Err(MembershipError::Rejected(cause.to_owned()));
-        }
-        let reply = self.group.propose(change.encode()).await;
+    ) -> Result<(), MembershipError> {
+        let reply = self
+            .global
+            .propose(borsh::to_vec(&change).expect("writing to memory cannot fail"))
+            .await;
         let reply = reply.map_err(|error| MembershipError::Rejected(error.to_string()))?;
         let outcome: RegistryResult =
             borsh::from_slice(&reply).map_err(|_| MembershipError::Unknown)?;
@@ -61,6 +97,7 @@ impl Membership {
             key,
             role,
             expires_at,
+            holder: None,
         };
         self.change_registry(RegistryCommand::AddToken { token, now })
             .await?;
@@ -79,21 +116,31 @@ impl Membership {
     pub(crate) async fn respond_to_guest(&self, guest: MemberId, request: Request) -> Response {
         let _join = self.joins.read().await;
         // A new leader may not have applied a revocation yet.
-        let is_current = async || {
-            self.group.confirm_leadership().await && self.group.wait_for_read().await.is_ok()
-        };
-        if !matches!(request, Request::Status) && !is_current().await {
+        let is_current =
+            async || self.leads_cluster().await && self.global.wait_for_read().await.is_ok();
+        if !matches!(request, Request::Status | Request::Read(..)) && !is_current().await {
             return Response::NotLeader;
         }
         let registry = self.registry();
         let token = registry.valid_tokens(now()).find(|(id, _)| *id == guest);
-        let Some((_, &TokenEntry { role, .. })) = token else {
+        let Some((
+            _,
+            &TokenEntry {
+                role, key, holder, ..
+            },
+        )) = token
+        else {
             return Response::Failed(JoinError::TokenRejected.to_string());
         };
         let joined = match (request, role) {
             (Request::Status, _) => return Response::Status(self.status().await),
-            (Request::JoinPyramid(member), JoinRole::Pyramid) => self.admit_pyramid(member).await,
-            (Request::JoinObelisk(address), JoinRole::Obelisk) => self.admit_obelisk(address).await,
+            (Request::Join(member), _) => self.admit(key, role, member).await,
+            _ if holder.is_some() => return Response::Failed(TOKEN_USED.to_owned()),
+            (Request::Describe, _) => return Response::Profile(self.node.profile.clone()),
+            (Request::Read(file, offset), JoinRole::Replica) => {
+                return self.node.read(file, offset);
+            }
+
             _ => {
                 return Response::Failed(format!(
                     "the join token is for {role} members only; create another one with pyralog cluster token"
@@ -103,16 +150,26 @@ impl Membership {
         joined.unwrap_or_else(refusal)
     }
 
-    async fn admit_pyramid(&self, new: NewMember) -> Result<Response, MembershipError> {
-        let keeper = block_in_place(|| load_keeper_key(&self.dir));
+    async fn admit(
+        &self,
+        key: PublicKey,
+        role: JoinRole,
+        new: NewMember,
+    ) -> Result<Response, MembershipError> {
+        self.change_registry(RegistryCommand::UseToken {
+            key,
+            holder: new.key,
+        })
+        .await?;
+        let keeper = block_in_place(|| load_keeper_key(&self.dir.path));
         let keeper = keeper.map_err(|error| MembershipError::Rejected(error.to_string()))?;
-        let status = self.group.status();
+        let status = self.global.status();
         match status
             .members
             .iter()
             .find(|(_, member)| member.key() == new.key)
         {
-            None => drop(self.add(new).await?),
+            None => self.add(new).await?,
             Some((id, _)) if status.voters.contains(id) => {
                 return Err(MembershipError::Rejected(format!(
                     "member {id} has this key, and has already started"
@@ -134,18 +191,9 @@ impl Membership {
         }
         let members = self.status().await.members.into_iter();
         Ok(Response::Admitted(Admission {
-            cluster: self.cluster,
+            cluster: self.dir.settings.id,
             members: members.map(|entry| entry.member).collect(),
-            keeper: *keeper.to_seed(),
+            keeper: (role == JoinRole::Replica).then(|| *keeper.to_seed()),
         }))
-    }
-
-    async fn admit_obelisk(&self, address: String) -> Result<Response, MembershipError> {
-        check_address(&address).map_err(MembershipError::Rejected)?;
-        let number = self
-            .change_registry(RegistryCommand::AddObelisk { address })
-            .await?;
-        info!(member = number, "added an Obelisk member");
-        Ok(Response::Added(number))
     }
 }

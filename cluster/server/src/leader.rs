@@ -14,7 +14,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use pyralog_members::SERVICE_BYTES_MAX;
-use pyralog_pyramid::CommandLog as _;
 use pyralog_raft::Group;
 use pyralog_session::{Database, Epoch, LeaderService, PeerNotification, Request};
 use tokio::sync::{Notify, RwLock, watch};
@@ -174,7 +173,7 @@ impl Leader {
         if let Some(previous) = previous {
             self.end_epoch(member, &previous).await;
         }
-        self.log.propose(Vec::new()).await.ok()?;
+        self.log.apply_earlier_commands().await.ok()?;
         let epoch = Epoch::new(getrandom::u64().ok()?);
         let registration = Registration {
             epoch,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_pyramid::CommandLog as _;
 use pyralog_raft::{Group, Role};
 use pyralog_session::{Database, LeaderService};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -28,6 +28,8 @@ pub(crate) struct Leadership {
     pub(crate) log: Arc<RaftLog>,
     pub(crate) current: LocalLeader,
     pub(crate) tasks: LeaderTasks,
+    /// Runtime that renews the lease, however busy the database is.
+    pub(crate) raft_runtime: Handle,
 }
 
 impl Leadership {
@@ -47,12 +49,18 @@ impl Leadership {
     async fn lead(&self, term: u64, stop: &mut watch::Receiver<bool>) -> Result<(), MemberError> {
         self.log.on_elected(term);
         let (mut leader, mut task) = (None, JoinSet::new());
+        let (log, group, mut renewal) = (Arc::clone(&self.log), self.group.clone(), JoinSet::new());
+        renewal.spawn_on(
+            async move { log.renew_lease(&group, term).await },
+            &self.raft_runtime,
+        );
         let served = tokio::select! {
             served = self.serve(&mut leader, &mut task) => served,
-            () = self.log.renew_lease(&self.group, term) => Ok(()),
+            _ = renewal.join_next() => Ok(()),
             // Also completes if the sender is dropped.
             _ = stop.wait_for(|stop| *stop) => Ok(()),
         };
+        renewal.shutdown().await;
         self.log.on_step_down();
         self.current.set(None);
         // Nothing that has begun in this term may propose a command in the next one.
@@ -70,8 +78,7 @@ impl Leadership {
         leader: &mut Option<Arc<Leader>>,
         task: &mut JoinSet<()>,
     ) -> Result<(), MemberError> {
-        // Afterwards, the rows contain every earlier command that will ever be applied.
-        if self.log.propose(Vec::new()).await.is_err() {
+        if self.log.apply_earlier_commands().await.is_err() {
             return Ok(());
         }
         let service = LeaderService::open(&self.database, EPOCH_TIMEOUT)?;

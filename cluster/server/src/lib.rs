@@ -12,7 +12,8 @@
 //! | 4. at `COMMIT`, the leader proposes the write set | `Leader::handle` → `RaftLog::propose` | `leader.rs`, `raft_log.rs` |
 //! | 5. all members apply it | `PartitionCopy::apply` | `replica.rs` |
 //!
-//! Members also run parts of each other's large queries (`tasks.rs`). New machines join with a token (`join.rs`).
+//! Members also run parts of each other's large queries (`tasks.rs`). New machines join with a token (`join.rs`). The
+//! database is one of the groups of the [`RaftMember`], which the node starts for all its roles.
 //!
 //! If the leader fails, the others elect a new one within a few seconds. Their sessions continue; transactions
 //! that held locks fail with `40001`.
@@ -24,27 +25,39 @@
 //!
 //! Failure model: a minority of the members can crash, or be cut off. Their clocks may be wrong, but must
 //! run at about the same rate. A member that has lost its data, or has older ones from a backup, must not
-//! return under its old number: it could vote twice. Missing data are detected, also in a copy from before the
-//! first start; older data are not.
+//! return under its old number: it could vote twice. A member that responds detects both (`progress.rs`).
 
 mod access;
+mod file_snapshot;
 mod forwarded;
 mod gateway;
+mod group_change;
+mod ids;
 mod join;
 mod leader;
+mod leaders;
 mod leadership;
 mod member;
 mod membership;
 mod message;
+mod progress;
 mod raft_log;
 mod raft_member;
+mod recovery;
 mod refuse;
 mod registry;
 mod replica;
 mod server;
+mod small_machine;
+mod survey;
 mod tasks;
 
 pub use access::{Access, AccessError, AccessOptions};
+pub use file_snapshot::{receive_files, send_files};
+pub use join::MemberNode;
 pub use member::MemberError;
-pub use raft_member::RaftMember;
+pub use raft_member::{CHAIN, CHAIN_FILE, RaftMember, SIGNING};
+pub use recovery::{SurvivingDatabase, end_recovery, has_log_entries, replay_log};
 pub use server::{LeaderTask, Server, ServerError, ServerHandle, ServerServices, ServerSettings};
+pub use small_machine::{SmallMachine, SmallState};
+pub use survey::GroupHealth;

@@ -8,31 +8,28 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use pyralog_kv::Options;
-use pyralog_obelisk::WorkerId;
 use pyralog_pyramid::ClusterId;
 use pyralog_raft::{Group, MembershipError, Role, StartError};
-use pyralog_session::{Database, Gateway, MemberStorage, ROWS, Services, WeakDatabase};
+use pyralog_session::{Database, Gateway, MemberStorage, Services, WeakDatabase};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::forwarded::ForwardedHandler;
 use crate::gateway::{LEADER_TIMEOUT, MemberGateway};
 use crate::leader::LocalLeader;
 use crate::leadership::Leadership;
-use crate::raft_log::RaftLog;
-use crate::raft_member::RaftMember;
+use crate::raft_log::{RaftLog, check_archive};
+use crate::raft_member::{CHECK_INTERVAL, PARTITION, RaftMember};
 use crate::refuse::refuse_clients;
-use crate::replica::PartitionCopy;
+use crate::replica::{self, PartitionCopy};
 use crate::server::{Context, ServerError};
 use crate::tasks::QueryWorker;
-use pyralog_members::{MemberDir, MemberDirError};
+use pyralog_members::MemberDirError;
 
-/// Interval at which the member checks whether it can continue. Too low: CPU time. Too high: it stops late.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time that open transactions have to end when the member stops. Too low: they fail. Too high: a forgotten one
 /// delays the restart.
 const SESSION_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,10 +41,6 @@ const ERASURE_INTERVAL: Duration = Duration::from_secs(5);
 const PREPARE_COUNT_MAX: u32 = 5;
 /// Time between two of them.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Time that a member waits for its sessions from before a snapshot. Too low: it stops.
-/// Too high: it reports late that another process uses its directory.
-const SESSIONS_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// Error of starting a member. The operator must act.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
@@ -65,6 +58,14 @@ pub enum MemberError {
     /// The rows cannot be opened.
     #[error(transparent)]
     Rows(#[from] pyralog_pyramid::OpenError),
+    /// The state of a group cannot be read.
+    #[error("cannot open {}: {source}", path.display())]
+    State {
+        /// File.
+        path: std::path::PathBuf,
+        /// Cause.
+        source: io::Error,
+    },
     /// The logs cannot be opened.
     #[error(transparent)]
     Logs(#[from] pyralog_raft::OpenError),
@@ -82,10 +83,10 @@ pub enum MemberError {
     Stopped(String),
 }
 
-/// Running member of a cluster.
+/// Database on a member of a cluster.
 pub(crate) struct PyramidMember {
-    dir: MemberDir,
-    raft: RaftMember,
+    raft: Arc<RaftMember>,
+    group: Group,
     log: Arc<RaftLog>,
     replica: PartitionCopy,
     leader: LocalLeader,
@@ -95,35 +96,32 @@ pub(crate) struct PyramidMember {
 }
 
 impl PyramidMember {
-    /// Starts the member with this directory. It replicates the database, but serves no clients yet.
+    /// Starts the group of the partition. It replicates the database, but serves no clients yet.
     pub(crate) async fn start(
-        dir: MemberDir,
+        raft: Arc<RaftMember>,
         storage: Options,
         open: watch::Receiver<Option<WeakDatabase>>,
     ) -> Result<Self, MemberError> {
-        dir.use_for_database()?;
-        RaftMember::check_data(&dir, &[ROWS])?;
+        let dir = raft.dir();
+
         let log = Arc::new(RaftLog::new());
         let cluster = ClusterId::new(dir.settings.id);
         let replica = PartitionCopy::open(&dir.path, cluster, storage, Arc::clone(&log))?;
-        let raft = RaftMember::start_with_registry(
-            &dir,
-            Arc::new(replica.clone()),
-            Some(replica.registry()),
-        )
-        .await?;
-        log.set_group(raft.group.clone());
+        let group = raft
+            .start_group(PARTITION, Arc::new(replica.clone()))
+            .await?;
+        log.set_group(group.clone(), raft.membership.clone());
         let leader = LocalLeader::default();
         let worker = QueryWorker::new(open.clone());
         raft.host.set_forwarded_handler(Arc::new(ForwardedHandler {
             leader: leader.clone(),
             worker: worker.clone(),
+            runtime: tokio::runtime::Handle::current(),
         }));
-        let purging =
-            JoinSet::from_iter([purge_erased_data(raft.group.clone(), replica.clone(), open)]);
+        let purging = JoinSet::from_iter([purge_erased_data(group.clone(), replica.clone(), open)]);
         Ok(Self {
-            dir,
             raft,
+            group,
             log,
             replica,
             leader,
@@ -151,17 +149,18 @@ impl PyramidMember {
         while let Some(listener) = socket.as_ref().filter(|_| !*stop.borrow()) {
             // Cannot fail: the replica has the sender.
             let _ = self.replica.is_installing().wait_for(|is| !is).await;
-            self.raft.check(&self.dir)?;
+            self.raft.check()?;
             let listener = listener.try_clone().and_then(TcpListener::from_std);
             let listener = listener.map_err(ServerError::Listener)?;
-            let (number, group) = (self.dir.number, &self.raft.group);
+            let (number, group) = (self.raft.dir().number, &self.group);
             let network = self.raft.membership.network.clone();
             let gateway = MemberGateway::new(number, group.clone(), network, self.leader.clone());
             let gateway = Arc::new(gateway);
-            let database = self.open_database(&gateway, &context.services).await?;
+            let database = self.open_database(&gateway, &context.services)?;
             context.gateway.send_replace(Arc::downgrade(&gateway));
             context.database.send_replace(Some(database.downgrade()));
             let leadership = Leadership {
+                raft_runtime: self.raft.runtime.clone(),
                 number,
                 database: database.clone(),
                 group: group.clone(),
@@ -197,8 +196,7 @@ impl PyramidMember {
             served?;
         }
         self.purging.shutdown().await;
-        self.raft.stop().await;
-        info!(member = self.dir.number, "stopped");
+        self.raft.membership.transfer_leadership(&self.group).await;
         Ok(())
     }
 
@@ -213,30 +211,36 @@ impl PyramidMember {
         }
     }
 
-    /// Opens the database, as soon as the sessions from before a snapshot have ended.
-    async fn open_database(
+    /// Opens the database on the current rows.
+    fn open_database(
         &self,
         gateway: &Arc<MemberGateway>,
         services: &Services,
     ) -> Result<Database, MemberError> {
-        let start = Instant::now();
-        let worker = WorkerId::new(self.dir.number).expect("a cluster has few members");
-        loop {
-            let pyramid = self.replica.pyramid();
-            let pyramid = pyramid.map_err(|error| MemberError::Stopped(error.to_string()))?;
-            let gateway = Arc::clone(gateway) as _;
-            let storage = MemberStorage {
-                pyramid,
-                worker,
-                gateway,
-            };
-            match Database::open_member(&self.dir.path, storage, services.clone()) {
-                Err(error) if error.is_in_use() && start.elapsed() < SESSIONS_TIMEOUT => {
-                    sleep(CHECK_INTERVAL).await;
+        let pyramid = self
+            .replica
+            .pyramid()
+            .map_err(|error| MemberError::Stopped(error.to_string()))?;
+        for location in pyramid
+            .archive_locations(replica::PARTITION)
+            .unwrap_or_default()
+        {
+            tokio::task::spawn_blocking(move || {
+                if let Err(cause) = check_archive(&location.to_string()) {
+                    warn!("this member can neither read nor erase archived history: {cause}");
                 }
-                opened => return Ok(opened?),
-            }
+            });
         }
+        let storage = MemberStorage {
+            pyramid,
+            ids: self.raft.membership.id_source(),
+            gateway: Arc::clone(gateway) as _,
+        };
+        Ok(Database::open_member(
+            &self.raft.dir().path,
+            storage,
+            services.clone(),
+        ))
     }
 }
 

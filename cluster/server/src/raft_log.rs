@@ -5,10 +5,16 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use pyralog_archive::{Archive, Location};
+use pyralog_members::{Request, Response};
 use pyralog_pyramid::{CommandLog, LogError};
+use pyralog_raft::Peer;
 use pyralog_raft::{Group, ProposeError, Role};
 use tokio::sync::watch;
+use tokio::task::block_in_place;
 use tokio::time::{sleep, timeout};
+
+use crate::membership::{Membership, member_id};
 
 /// Time after a contact with a majority in which no other member can become the leader. It is shorter than
 /// the minimum election timeout of the group, 500 ms, because clocks run at slightly different rates.
@@ -25,7 +31,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_millis(100);
 /// heard from it a moment ago, so there is no other leader that could have newer rows.
 pub(crate) struct RaftLog {
     /// Set before the first client connects.
-    group: OnceLock<Group>,
+    group: OnceLock<(Group, Membership)>,
     /// Term in which this member leads the group. Commands do not wait for their result longer than that.
     term: watch::Sender<Option<u64>>,
     lease_end: Mutex<Option<Instant>>,
@@ -40,8 +46,8 @@ impl RaftLog {
         }
     }
 
-    pub(crate) fn set_group(&self, group: Group) {
-        let is_first = self.group.set(group).is_ok();
+    pub(crate) fn set_group(&self, group: Group, membership: Membership) {
+        let is_first = self.group.set((group, membership)).is_ok();
         debug_assert!(is_first, "a member starts its group once");
     }
 
@@ -74,6 +80,11 @@ impl RaftLog {
         }
     }
 
+    /// Waits until the rows contain every earlier command that will ever be applied.
+    pub(crate) async fn apply_earlier_commands(&self) -> Result<(), LogError> {
+        self.propose(self.term()?, Vec::new()).await.map(drop)
+    }
+
     /// Ends the lease, and fails all commands in flight.
     pub(crate) fn on_step_down(&self) {
         self.set_lease_end(None);
@@ -93,15 +104,52 @@ impl RaftLog {
     }
 }
 
+/// Checks that this member can use an archive that exists.
+pub(crate) fn check_archive(location: &str) -> Result<(), String> {
+    let location = location
+        .parse::<Location>()
+        .map_err(|error| error.to_string())?;
+    block_in_place(|| Archive::default().prepare(&location, false))
+        .map_err(|error| error.to_string())
+}
+
 impl CommandLog for RaftLog {
-    fn propose(&self, command: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>> {
+    fn check_archive<'a>(&'a self, location: &'a Location) -> BoxFuture<'a, Result<(), String>> {
         async move {
-            let group = self.group.get().ok_or(LogError::NotLeader)?;
+            let (group, membership) = self.group.get().ok_or("the member has not started")?;
+            for (id, member) in group.status().members {
+                if id == member_id(membership.dir.number) {
+                    continue;
+                }
+                match membership
+                    .request(
+                        Peer { id, member },
+                        &Request::CheckArchive(location.to_string()),
+                    )
+                    .await
+                {
+                    Some(Response::Done) => {}
+                    Some(Response::Failed(cause)) => return Err(format!("member {id}: {cause}")),
+                    _ => return Err(format!("member {id} does not respond")),
+                }
+            }
+            Ok(())
+        }
+        .boxed()
+    }
+
+    fn term(&self) -> Result<u64, LogError> {
+        self.term.borrow().ok_or(LogError::NotLeader)
+    }
+
+    fn propose(&self, term: u64, command: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>> {
+        async move {
+            let (group, _) = self.group.get().ok_or(LogError::NotLeader)?;
             let mut current = self.term.subscribe();
-            let term = current.borrow().ok_or(LogError::NotLeader)?;
+            if *current.borrow() != Some(term) { return Err(LogError::NotLeader); }
             let proposed = tokio::select! {
                 proposed = group.propose_in_term(term, command) => proposed,
-                _ = current.wait_for(Option::is_none) => return Err(LogError::OutcomeUnknown),
+                _ = current.wait_for(|current| *current != Some(term)) => return Err(LogError::OutcomeUnknown),
             };
             proposed.map_err(|error| match error {
                 ProposeError::TooLong { .. } => LogError::TooLong,

@@ -1,23 +1,23 @@
-//! The [`Registry`]: join tokens and Obelisk members of a cluster, replicated in the log of its database.
+//! The [`Registry`]: state of the group `global`, with the join tokens and the roles of the members.
 //!
-//! Invariants:
-//! - a worker id of an Obelisk member is assigned once, and is never the number of a Pyramid member;
-//! - applying a command is deterministic: the leader puts the current time into the log entry.
+//! Invariant: applying a command is deterministic: the leader puts the current time into the log entry.
+
+use std::collections::BTreeSet;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_members::{JoinRole, OBELISK_WORKER_ID_MIN, ObeliskMember};
-use pyralog_obelisk::WorkerId;
+use pyralog_members::JoinRole;
 use pyralog_primitives::{PublicKey, TimestampMs};
 use pyralog_raft::MemberId;
 
-/// Maximum number of Obelisk members. Too low: less throughput. Too high: each commit writes a long registry.
-const OBELISK_COUNT_MAX: usize = 16;
-/// Maximum number of valid tokens; a further one replaces the oldest. Too low: tokens expire early. Too high: as above.
+use crate::small_machine::SmallState;
+
+/// Maximum number of valid tokens; a further one replaces the oldest. Too low: tokens expire early. Too high: more keys can connect.
 const TOKEN_COUNT_MAX: usize = 8;
 /// Lowest peer id of a token holder. Member ids are lower.
 const GUEST_ID_MIN: u64 = 1 << 32;
-/// First byte of a log entry with a change. A partition ignores such entries.
-const COMMAND_TAG: u8 = 0x80;
+
+pub(crate) const TOKEN_USED: &str =
+    "another machine has used the join token; create a new one with pyralog cluster token";
 
 /// Public part of a join token.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -25,6 +25,8 @@ pub(crate) struct TokenEntry {
     pub(crate) key: PublicKey,
     pub(crate) role: JoinRole,
     pub(crate) expires_at: TimestampMs,
+    /// Key of the machine that has used the token.
+    pub(crate) holder: Option<PublicKey>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -32,9 +34,10 @@ pub(crate) struct Registry {
     /// Tokens with their serial numbers, oldest first.
     tokens: Vec<(u32, TokenEntry)>,
     next_token: u32,
-    pub(crate) obelisks: Vec<ObeliskMember>,
-    /// Number of worker ids that were ever assigned to Obelisk members.
-    assigned_count: u16,
+    /// Keys of the members that have only the role `obelisk`.
+    pub(crate) obelisks: BTreeSet<PublicKey>,
+    /// Members that must leave all groups, or have left them.
+    pub(crate) removed: BTreeSet<u16>,
 }
 
 #[derive(Debug, BorshSerialize, BorshDeserialize)]
@@ -43,32 +46,33 @@ pub(crate) enum RegistryCommand {
         token: TokenEntry,
         now: TimestampMs,
     },
-    /// Assigns a new worker id. Only an operator can make room for further members, so a token cannot use up the ids.
-    AddObelisk {
-        address: String,
+    RevokeTokens,
+    /// Binds the token with a key to one machine, which may repeat its request.
+    UseToken {
+        key: PublicKey,
+        holder: PublicKey,
     },
-    RemoveObelisk {
+    RemoveMember {
         number: u16,
     },
-    RevokeTokens,
 }
 
-/// Result of a change: the worker id that it concerns or 0, or the reason why it was rejected.
-pub(crate) type RegistryResult = Result<u16, String>;
+/// Result of a change: the reason if it was rejected.
+pub(crate) type RegistryResult = Result<(), String>;
 
-impl RegistryCommand {
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        borsh::to_vec(&(COMMAND_TAG, self)).expect("writing to memory cannot fail")
-    }
+impl SmallState for Registry {
+    type Reply = RegistryResult;
 
-    /// Decodes a log entry; `None` if it is for the partition.
-    pub(crate) fn decode(entry: &[u8]) -> Option<Self> {
-        borsh::from_slice(entry.strip_prefix(&[COMMAND_TAG])?).ok()
+    fn apply(&mut self, command: &[u8]) -> RegistryResult {
+        self.change(
+            borsh::from_slice(command)
+                .map_err(|_| "the change is unknown; use the same version everywhere")?,
+        )
     }
 }
 
 impl Registry {
-    pub(crate) fn apply(&mut self, change: RegistryCommand) -> RegistryResult {
+    fn change(&mut self, change: RegistryCommand) -> RegistryResult {
         match change {
             RegistryCommand::AddToken { token, now } => {
                 self.tokens.retain(|(_, token)| token.expires_at > now);
@@ -77,42 +81,26 @@ impl Registry {
                 }
                 self.tokens.push((self.next_token, token));
                 self.next_token = self.next_token.wrapping_add(1);
-                Ok(0)
+                Ok(())
+            }
+            RegistryCommand::RemoveMember { number } => {
+                self.removed.insert(number);
+                Ok(())
+            }
+            RegistryCommand::UseToken { key, holder } => {
+                let token = self.tokens.iter_mut().find(|(_, token)| token.key == key);
+                let (_, token) = token.ok_or(TOKEN_USED)?;
+                if *token.holder.get_or_insert(holder) != holder {
+                    return Err(TOKEN_USED.to_owned());
+                }
+                if token.role == JoinRole::Obelisk {
+                    self.obelisks.insert(holder);
+                }
+                Ok(())
             }
             RegistryCommand::RevokeTokens => {
                 self.tokens.clear();
-                Ok(0)
-            }
-            RegistryCommand::AddObelisk { address } => {
-                let number = OBELISK_WORKER_ID_MIN + self.assigned_count;
-                if WorkerId::new(number).is_none() {
-                    return Err("worker ids for Obelisk members are exhausted: all 512 have been assigned, and none is reused".to_owned());
-                }
-                if let Some(ObeliskMember { number, .. }) = self
-                    .obelisks
-                    .iter()
-                    .find(|member| member.address == address)
-                {
-                    return Err(format!(
-                        "member {number} has the address {address}; if it has lost its directory, remove it with pyralog cluster remove"
-                    ));
-                }
-                if self.obelisks.len() == OBELISK_COUNT_MAX {
-                    return Err(format!(
-                        "a cluster has at most {OBELISK_COUNT_MAX} Obelisk members; remove one first"
-                    ));
-                }
-                self.assigned_count += 1;
-                self.obelisks.push(ObeliskMember { number, address });
-                Ok(number)
-            }
-            RegistryCommand::RemoveObelisk { number } => {
-                let position = self
-                    .obelisks
-                    .iter()
-                    .position(|member| member.number == number);
-                let position = position.ok_or_else(|| format!("there is no member {number}"))?;
-                Ok(self.obelisks.remove(position).number)
+                Ok(())
             }
         }
     }
@@ -134,25 +122,6 @@ impl Registry {
 mod tests {
     use super::*;
 
-    fn add(registry: &mut Registry, address: &str) -> RegistryResult {
-        let address = address.to_owned();
-        registry.apply(RegistryCommand::AddObelisk { address })
-    }
-
-    #[test]
-    fn worker_ids_are_never_assigned_again() {
-        let mut registry = Registry::default();
-        for number in 512..1024 {
-            assert_eq!(add(&mut registry, "a:1"), Ok(number));
-            assert!(add(&mut registry, "a:1").is_err(), "the address is in use");
-            assert_eq!(
-                registry.apply(RegistryCommand::RemoveObelisk { number }),
-                Ok(number)
-            );
-        }
-        assert!(add(&mut registry, "a:1").is_err());
-    }
-
     #[test]
     fn tokens_expire_and_are_bounded() {
         let mut registry = Registry::default();
@@ -161,11 +130,12 @@ mod tests {
                 key: PublicKey::new([0; 32]),
                 role: JoinRole::Obelisk,
                 expires_at: TimestampMs::new(time + 100),
+                holder: None,
             };
             let now = TimestampMs::new(time);
             assert_eq!(
-                registry.apply(RegistryCommand::AddToken { token, now }),
-                Ok(0)
+                registry.change(RegistryCommand::AddToken { token, now }),
+                Ok(())
             );
         }
         let valid_count = |now| registry.valid_tokens(TimestampMs::new(now)).count();

@@ -2,44 +2,33 @@
 //!
 //! Snapshots are copies of all files. A received one is complete and on the disk before it takes the place
 //! of the database, by one atomic exchange of two directories.
-//!
-//! The registry is stored in the same row as the applied log position, so both are updated atomically.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
-use std::path::{Component, Path, PathBuf};
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use borsh::BorshDeserialize as _;
 use bytes::Bytes;
 use pyralog_io::file::sync_dir;
 use pyralog_kv::Options;
 use pyralog_pyramid::{ClusterId, PartitionId, Pyramid};
-use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
+use pyralog_raft::{Applied, Snapshot, SnapshotInstaller, StateMachine};
 use pyralog_session::ROWS;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
+use crate::file_snapshot::{receive_files, send_files};
 use crate::member::MemberError;
 use crate::raft_log::RaftLog;
-use crate::registry::{Registry, RegistryCommand};
 
 /// Partition with all tables.
-const PARTITION: PartitionId = PartitionId::new(0);
-/// Start of the names of directories with copies from and for other members. Each has its own number.
-const SNAPSHOT: &str = "snapshot-";
+pub(crate) const PARTITION: PartitionId = PartitionId::new(0);
 /// Time that a snapshot waits for the sessions of this member to end. Too low: the member must restart. Too
 /// high: it stays behind.
 const SESSIONS_TIMEOUT: Duration = Duration::from_mins(1);
-
-/// First byte of a chunk that begins a file. Its path follows.
-const FILE: u8 = 0;
-/// First byte of a chunk with content of the last file.
-const CONTENT: u8 = 1;
 
 /// Copy of the database on this member. Clones share it.
 #[derive(Clone)]
@@ -53,9 +42,7 @@ struct Parts {
     /// `None` after a snapshot could not be opened. Locked while commands are applied, so that a snapshot
     /// has the position of its rows.
     pyramid: Mutex<Option<Arc<Pyramid>>>,
-    /// Copy of the stored registry. Changes only while `pyramid` is locked.
-    registry: watch::Sender<Registry>,
-    next_snapshot: AtomicU64,
+
     /// Number of snapshots that have replaced the rows.
     installed_count: AtomicU64,
     /// Whether a snapshot waits for the database to be closed, or is replacing its rows.
@@ -70,15 +57,13 @@ impl PartitionCopy {
         storage: Options,
         log: Arc<RaftLog>,
     ) -> Result<Self, MemberError> {
-        delete_snapshots(dir).map_err(|error| MemberError::Stopped(error.to_string()))?;
         let replica = Parts {
             dir: dir.to_owned(),
             cluster,
             storage,
             log,
             pyramid: Mutex::default(),
-            registry: watch::Sender::default(),
-            next_snapshot: AtomicU64::new(0),
+
             installed_count: AtomicU64::new(0),
             is_installing: watch::Sender::new(false),
         };
@@ -94,10 +79,6 @@ impl PartitionCopy {
         pyramid.ok_or_else(not_open)
     }
 
-    pub(crate) fn registry(&self) -> watch::Receiver<Registry> {
-        self.0.registry.subscribe()
-    }
-
     /// Returns whether a snapshot replaces the rows now. It needs the database to be closed.
     pub(crate) fn is_installing(&self) -> watch::Receiver<bool> {
         self.0.is_installing.subscribe()
@@ -109,33 +90,12 @@ impl PartitionCopy {
     }
 }
 
-/// Deletes the copies that an earlier process has left.
-fn delete_snapshots(dir: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        if entry
-            .file_name()
-            .as_encoded_bytes()
-            .starts_with(SNAPSHOT.as_bytes())
-        {
-            fs::remove_dir_all(entry.path())?;
-        }
-    }
-    Ok(())
-}
-
-/// Returns the last applied log position, and the registry at that position.
-fn read_position(pyramid: &Pyramid) -> io::Result<(Option<Applied>, Registry)> {
+/// Returns the last applied log position.
+fn read_position(pyramid: &Pyramid) -> io::Result<Option<Applied>> {
     let position = pyramid.position(PARTITION);
-    let mut rest = position.as_slice();
-    let applied = (!rest.is_empty())
-        .then(|| Applied::deserialize(&mut rest))
-        .transpose()?;
-    // Earlier releases stored none.
-    let registry = (!rest.is_empty())
-        .then(|| borsh::from_slice(rest))
-        .transpose()?;
-    Ok((applied, registry.unwrap_or_default()))
+    (!position.is_empty())
+        .then(|| borsh::from_slice(&position))
+        .transpose()
 }
 
 fn not_open() -> io::Error {
@@ -155,21 +115,25 @@ impl Parts {
             let created = pyramid.create_partition();
             created.map_err(|error| MemberError::Stopped(error.to_string()))?;
         }
-        let (_, registry) =
-            read_position(&pyramid).map_err(|error| MemberError::Stopped(error.to_string()))?;
-        self.registry.send_replace(registry);
         let log = Arc::clone(&self.log);
         pyramid.set_log(log);
         Ok(Arc::new(pyramid))
     }
 
-    /// Returns a new directory for a snapshot.
-    fn snapshot_dir(&self) -> PathBuf {
-        let number = self.next_snapshot.fetch_add(1, Ordering::Relaxed);
-        self.dir.join(format!("{SNAPSHOT}{number}"))
+    /// Replaces the rows by those of a received snapshot.
+    fn install(&self, received: &Path, applied: &Applied) -> io::Result<()> {
+        let rows = Pyramid::open_member(received, self.cluster, Options::default())
+            .map_err(io::Error::other)?;
+        // Fails if the partition is missing.
+        rows.set_position(PARTITION, &borsh::to_vec(applied)?)
+            .map_err(io::Error::other)?;
+        drop(rows);
+        self.is_installing.send_replace(true);
+        let exchanged = self.exchange(received);
+        self.is_installing.send_replace(false);
+        exchanged
     }
 
-    /// Replaces the rows by those in the directory of a received snapshot.
     fn exchange(&self, received: &Path) -> io::Result<()> {
         let mut current = self.lock();
         if let Some(pyramid) = current.take() {
@@ -205,30 +169,15 @@ fn close(mut pyramid: Arc<Pyramid>) -> io::Result<()> {
 
 impl StateMachine for PartitionCopy {
     fn applied(&self) -> io::Result<Option<Applied>> {
-        Ok(read_position(&*self.pyramid()?)?.0)
+        read_position(&*self.pyramid()?)
     }
 
     fn apply(&self, commands: &[Bytes], applied: &Applied) -> io::Result<Vec<Vec<u8>>> {
         let pyramid = self.0.lock();
         let pyramid = pyramid.as_ref().ok_or_else(not_open)?;
-        let mut registry = self.0.registry.borrow().clone();
-        let changes = commands.iter().enumerate();
-        let changes =
-            changes.filter_map(|(index, entry)| Some((index, RegistryCommand::decode(entry)?)));
-        let outcomes: Vec<_> = changes
-            .map(|(index, change)| (index, registry.apply(change)))
-            .collect();
-        let position = borsh::to_vec(&(applied, &registry))?;
-        let mut replies = pyramid
-            .apply(PARTITION, commands, &position)
-            .map_err(io::Error::other)?;
-        for (index, outcome) in &outcomes {
-            replies[*index] = borsh::to_vec(outcome)?;
-        }
-        if !outcomes.is_empty() {
-            self.0.registry.send_replace(registry);
-        }
-        Ok(replies)
+        pyramid
+            .apply(PARTITION, commands, &borsh::to_vec(applied)?)
+            .map_err(io::Error::other)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -236,156 +185,18 @@ impl StateMachine for PartitionCopy {
     }
 
     fn snapshot(&self) -> io::Result<Snapshot> {
-        let dir = self.0.snapshot_dir();
         let pyramid = self.0.lock();
         let pyramid = pyramid.as_ref().ok_or_else(not_open)?;
-        let applied = read_position(pyramid)?.0.ok_or(io::ErrorKind::NotFound)?;
-        // Deletes the directory also after an error.
-        let mut sent = SentFiles {
-            dir,
-            files: Vec::new(),
-            current: None,
-        };
-        pyramid.checkpoint(&sent.dir).map_err(io::Error::other)?;
-        list_files(&sent.dir, Path::new(""), &mut sent.files)?;
-        let chunks = Box::new(sent);
-        Ok(Snapshot { applied, chunks })
+        let applied = read_position(pyramid)?.ok_or(io::ErrorKind::NotFound)?;
+        send_files(&self.0.dir, applied, |dir| {
+            pyramid.checkpoint(dir).map_err(io::Error::other)
+        })
     }
 
     fn receive_snapshot(&self) -> io::Result<Box<dyn SnapshotInstaller>> {
-        let dir = self.0.snapshot_dir();
-        fs::create_dir(&dir)?;
-        Ok(Box::new(ReceivedFiles {
-            replica: self.clone(),
-            dir,
-            current: None,
-        }))
-    }
-}
-
-/// Adds the paths of all files below `dir`, relative to it.
-fn list_files(dir: &Path, below: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(dir.join(below))? {
-        let entry = entry?;
-        let path = below.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            list_files(dir, &path, files)?;
-        } else {
-            files.push(path);
-        }
-    }
-    Ok(())
-}
-
-/// Makes the names of all files below a directory durable.
-fn sync_dirs(dir: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(dir)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            sync_dirs(&entry.path())?;
-        }
-    }
-    sync_dir(dir)
-}
-
-/// Files of a snapshot, which are deleted in the end.
-struct SentFiles {
-    dir: PathBuf,
-    files: Vec<PathBuf>,
-    current: Option<File>,
-}
-
-impl SentFiles {
-    fn read_next(&mut self) -> io::Result<Option<Bytes>> {
-        if let Some(file) = &mut self.current {
-            let mut chunk = vec![CONTENT];
-            let rest = SNAPSHOT_CHUNK_BYTES_MAX as u64 - 1;
-            if file.take(rest).read_to_end(&mut chunk)? > 0 {
-                return Ok(Some(chunk.into()));
-            }
-        }
-        let Some(path) = self.files.pop() else {
-            return Ok(None);
-        };
-        self.current = Some(File::open(self.dir.join(&path))?);
-        let path = path.to_str().ok_or(io::ErrorKind::InvalidData)?;
-        Ok(Some([&[FILE], path.as_bytes()].concat().into()))
-    }
-}
-
-impl Iterator for SentFiles {
-    type Item = io::Result<Bytes>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.read_next().transpose()
-    }
-}
-
-impl Drop for SentFiles {
-    fn drop(&mut self) {
-        // Otherwise, the next start deletes them.
-        let _ = fs::remove_dir_all(&self.dir);
-    }
-}
-
-/// Files that another member sends.
-struct ReceivedFiles {
-    replica: PartitionCopy,
-    dir: PathBuf,
-    current: Option<File>,
-}
-
-impl ReceivedFiles {
-    fn finish_file(&mut self) -> io::Result<()> {
-        let file = self.current.take();
-        file.map_or(Ok(()), |file| file.sync_all())
-    }
-}
-
-impl SnapshotInstaller for ReceivedFiles {
-    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        let invalid = || io::Error::from(io::ErrorKind::InvalidData);
-        let (kind, content) = chunk.split_first().ok_or_else(invalid)?;
-        if *kind == CONTENT {
-            return self
-                .current
-                .as_mut()
-                .ok_or_else(invalid)?
-                .write_all(content);
-        }
-        self.finish_file()?;
-        let path = Path::new(str::from_utf8(content).map_err(|_| invalid())?);
-        let mut parts = path.components();
-        if !parts.all(|part| matches!(part, Component::Normal(_))) {
-            return Err(invalid());
-        }
-        let path = self.dir.join(path);
-        fs::create_dir_all(path.parent().ok_or_else(invalid)?)?;
-        self.current = Some(File::create_new(path)?);
-        Ok(())
-    }
-
-    fn install(mut self: Box<Self>, applied: &Applied) -> io::Result<()> {
-        self.finish_file()?;
-        let received = Pyramid::open_member(&self.dir, self.replica.0.cluster, Options::default());
-        let received = received.map_err(io::Error::other)?;
-        let (_, registry) = read_position(&received)?;
-        // Fails if the partition is missing.
-        let stored = received.set_position(PARTITION, &borsh::to_vec(&(applied, registry))?);
-        stored.map_err(io::Error::other)?;
-        drop(received);
-        sync_dirs(&self.dir)?;
-        let replica = &self.replica.0;
-        replica.is_installing.send_replace(true);
-        let exchanged = replica.exchange(&self.dir);
-        replica.is_installing.send_replace(false);
-        exchanged
-    }
-}
-
-impl Drop for ReceivedFiles {
-    /// Deletes the files; after the installation, these are the replaced ones.
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.dir);
+        let parts = Arc::clone(&self.0);
+        receive_files(&self.0.dir, move |received, applied| {
+            parts.install(received, applied)
+        })
     }
 }

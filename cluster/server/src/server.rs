@@ -8,7 +8,6 @@ use std::sync::{Arc, Weak};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use pyralog_kv::Options;
-use pyralog_members::MemberDir;
 use pyralog_pgwire::{LocalConnector, LocalListener, Settings, local_channel};
 use pyralog_session::{Database, Services, WeakDatabase};
 use tokio::net::TcpListener;
@@ -18,6 +17,7 @@ use tokio::task::JoinSet;
 use crate::access::{Access, AccessError};
 use crate::gateway::MemberGateway;
 use crate::member::{MemberError, PyramidMember};
+use crate::raft_member::RaftMember;
 
 /// Function that starts a task which must run once for a database, such as anchoring it. In a cluster, the leader
 /// runs it, and drops it when it steps down. The connector opens SQL sessions without a password.
@@ -29,7 +29,7 @@ pub struct ServerSettings {
     /// Directory of the database, which is created if it does not exist.
     pub dir: PathBuf,
     /// Membership in a cluster; `None` if the server has the only copy.
-    pub member: Option<MemberDir>,
+    pub member: Option<Arc<RaftMember>>,
     /// Listener for clients, in non-blocking mode.
     pub listener: StdListener,
     /// Passwords and TLS.

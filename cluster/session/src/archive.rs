@@ -3,15 +3,19 @@
 use std::sync::atomic::Ordering;
 
 use pyralog_primitives::{LeafCount, TimestampMs};
+use pyralog_pyramid::ArchiveRun;
 use pyralog_pyramid::{ArchivingError, Location, SnapshotError};
+
 use pyralog_sql::Session as _;
 use pyralog_types::storage::History as _;
 use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 use tracing::warn;
 
+use crate::commands::commit_error;
 use crate::context::{Client, Context};
-use crate::database::{PARTITION, read_error};
+use crate::database::read_error;
+use crate::leader::{Operation, Output, unexpected_response};
 
 impl Context<'_> {
     /// Moves the versions of rows that were replaced up to a version or time to an archive, and returns
@@ -46,29 +50,26 @@ impl Context<'_> {
             }
             _ => return Ok(Datum::Null),
         };
-        let mut cancellation = None;
-        let mut is_canceled = || {
-            cancellation = client.interrupt.check().err();
-            cancellation.is_some()
-        };
         client.has_archived.store(true, Ordering::Relaxed);
-        let pyramid = client.database.pyramid();
-        let archived = block_in_place(|| {
-            pyramid.archive_history(PARTITION, &location, before, &mut is_canceled)
-        });
-        if let Some(error) = cancellation {
-            return Err(SqlError::new(SqlState::QUERY_CANCELED, error.message()));
+        let mut run = Box::new(ArchiveRun::new(location, before));
+        while !run.is_complete() {
+            self.check_canceled()?;
+            let Output::Archive(next) = self.call_leader(Operation::Archive(run))? else {
+                return Err(unexpected_response());
+            };
+            run = next;
         }
-        match archived {
-            Ok(count) => Ok(Datum::Int8(count.cast_signed())),
-            Err(ArchivingError::Replicated) => {
-                Err(SqlError::unsupported("archiving in a replicated database"))
-            }
-            Err(error @ ArchivingError::Snapshot(SnapshotError::Future { .. })) => {
-                Err(SqlError::parameter(error.to_string()))
-            }
-            Err(error) => Err(read_error(error)),
+        Ok(Datum::Int8(run.count().cast_signed()))
+    }
+}
+
+pub(crate) fn archiving_error(error: ArchivingError) -> SqlError {
+    match error {
+        ArchivingError::Snapshot(SnapshotError::Future { .. }) => {
+            SqlError::parameter(error.to_string())
         }
+        ArchivingError::Commit(error) => commit_error(&error),
+        error => read_error(error),
     }
 }
 

@@ -455,6 +455,11 @@ impl SystemCatalog for Context<'_> {
                 commands.push(ChannelCommand::Notify(channel, payload));
                 return Ok(void());
             }
+            "scarab_id" if self.catalog.is_shared => {
+                let hint = "Its ids are unique within one cluster only. Use gen_random_uuid().";
+                return Err(SqlError::unsupported("scarab_id in a shared database").with_hint(hint));
+            }
+            "scarab_id" => return self.client.database.next_row_number().map(Datum::Int8),
             "anchor" | "archive_history" | "backup" | "tree_head" | "prove"
                 if self.catalog.is_shared =>
             {

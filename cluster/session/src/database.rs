@@ -9,7 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::executor::block_on;
+use futures::future::BoxFuture;
 use pyralog_kv::{Options, StoreStopped};
+use pyralog_obelisk::ScarabId;
 use pyralog_obelisk::{BatchSize, ClockError, IssueError, Obelisk, SystemClock, WorkerId};
 use pyralog_pgwire::session::Login;
 use pyralog_pgwire::{Backend, Interrupt, ScramVerifier};
@@ -109,12 +111,30 @@ pub struct Services {
     pub log_min_duration: Option<Duration>,
 }
 
+/// Source of Scarab ids: the worker of this node, or Obelisk members.
+pub trait IdSource: Send + Sync {
+    /// Returns an id that no other member of the cluster gets.
+    fn next_id(&self) -> BoxFuture<'_, Result<ScarabId, IssueError>>;
+}
+
+impl IdSource for Obelisk {
+    fn next_id(&self) -> BoxFuture<'_, Result<ScarabId, IssueError>> {
+        Box::pin(async {
+            Ok(self
+                .issue_scarab_ids(BatchSize::ONE)
+                .await?
+                .next()
+                .expect("a batch has an id"))
+        })
+    }
+}
+
 /// Rows of one member of a cluster, and its connection to the others.
 pub struct MemberStorage {
     /// Rows, which Raft replicates.
     pub pyramid: Arc<Pyramid>,
-    /// Worker id of the member.
-    pub worker: WorkerId,
+    /// Source of the ids of its sessions, transactions and rows.
+    pub ids: Arc<dyn IdSource>,
     /// Connection to the leader.
     pub gateway: Arc<dyn Gateway>,
 }
@@ -141,7 +161,7 @@ impl WeakDatabase {
 struct Parts {
     origin: Origin,
     pyramid: Arc<Pyramid>,
-    obelisk: Arc<Obelisk>,
+    ids: Arc<dyn IdSource>,
     /// Catalogue of the latest version that a session has read.
     catalog: Mutex<Option<Arc<Catalog>>>,
     next_number: AtomicU64,
@@ -172,7 +192,7 @@ impl Parts {
     fn new(
         dir: &Path,
         pyramid: Arc<Pyramid>,
-        obelisk: Arc<Obelisk>,
+        ids: Arc<dyn IdSource>,
         kind: Box<dyn DatabaseKind>,
         services: Services,
     ) -> Self {
@@ -182,7 +202,7 @@ impl Parts {
                 database: Name::new(DATABASE_NAME).expect("the name is short"),
             },
             pyramid,
-            obelisk,
+            ids,
             catalog: Mutex::default(),
             next_number: AtomicU64::new(0),
             kind,
@@ -220,15 +240,10 @@ impl Database {
     }
 
     /// Opens the copy of a database on a member of a cluster.
-    pub fn open_member(
-        dir: &Path,
-        storage: MemberStorage,
-        services: Services,
-    ) -> Result<Self, OpenError> {
-        let obelisk = Obelisk::open(&dir.join(IDS), storage.worker, Box::new(SystemClock))?;
+    pub fn open_member(dir: &Path, storage: MemberStorage, services: Services) -> Self {
         let kind = Box::new(Replicated(storage.gateway));
-        let parts = Parts::new(dir, storage.pyramid, Arc::new(obelisk), kind, services);
-        Ok(Self(Arc::new(parts)))
+        let parts = Parts::new(dir, storage.pyramid, storage.ids, kind, services);
+        Self(Arc::new(parts))
     }
 
     /// Opens a shared database. It has its own locks, clients and notifications.
@@ -242,12 +257,12 @@ impl Database {
             external_tables: local.external.clone(),
             ..Services::default()
         };
-        let (pyramid, obelisk) = (Arc::clone(&local.pyramid), Arc::clone(&local.obelisk));
+        let (pyramid, ids) = (Arc::clone(&local.pyramid), Arc::clone(&local.ids));
         Ok(Self(Arc::new(Parts {
             origin,
             memory: local.memory.clone(),
             started_at: local.started_at,
-            ..Parts::new(Path::new(""), pyramid, obelisk, Box::new(shared), services)
+            ..Parts::new(Path::new(""), pyramid, ids, Box::new(shared), services)
         })))
     }
 
@@ -289,6 +304,11 @@ impl Database {
             time: log.time(),
         };
         Ok(Some(head.sign(key)))
+    }
+
+    /// Returns the id of the database, which a cluster that replicates it must have.
+    pub fn id(&self) -> pyralog_primitives::Hash {
+        self.0.pyramid.cluster().get()
     }
 
     /// Describes the failure of the disk after which commits fail, if there was one.
@@ -545,8 +565,7 @@ impl Database {
 
     /// Returns a number that no other session, transaction or row has. Later ones are larger.
     async fn next_id(&self) -> Result<u64, SqlError> {
-        let batch = self.0.obelisk.issue_scarab_ids(BatchSize::ONE).await;
-        let mut batch = batch.map_err(|error| {
+        let id = self.0.ids.next_id().await.map_err(|error| {
             let is_ahead = matches!(error, IssueError::Clock(ClockError::Ahead { .. }));
             let error = read_error(error);
             if is_ahead {
@@ -557,7 +576,7 @@ impl Database {
                 error
             }
         })?;
-        Ok(batch.next().expect("a batch has an id").get())
+        Ok(id.get())
     }
 
     /// Returns a number for the key of a row, for threads that may block.

@@ -96,7 +96,7 @@ mod write;
 pub use anchoring::AnchorService;
 pub use cursor::ClientCursor;
 pub use database::{
-    DATABASE_NAME, Database, IDS, MemberStorage, OpenError, ROWS, Services, WeakDatabase,
+    DATABASE_NAME, Database, IDS, IdSource, MemberStorage, OpenError, ROWS, Services, WeakDatabase,
 };
 pub use distributed::{QueryTask, TaskDispatcher};
 pub use external::{ExternalRows, ExternalSchema, ExternalTables, VisitPair};

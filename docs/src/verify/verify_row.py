@@ -8,6 +8,7 @@ only Python 3.11. Compare the printed genesis hash and owner with ones that you 
 """
 
 import hashlib
+import re
 import sys
 import tomllib
 import uuid
@@ -444,7 +445,8 @@ def verify(data, document):
     check({record["anchor"] for record in all_records} == set(range(len(anchors))), "the file has unused anchors")
     check({record["schema"] for record in all_records} == set(schemas), "the file has other schemas than its records")
     journals = {"database." + schema["cluster"].hex()[:32] for schema in schemas.values()}
-    check(journals == {anchors[0]["journal"]}, "the journal is not that of the cluster")
+    first = re.sub(r"\.[0-9a-f]{4}\.(0|[0-9a-f]{4})\.(0|[1-9][0-9]*)\Z", "", anchors[0]["journal"])
+    check(journals == {first}, "the journal is not that of the cluster")
     tables = [schemas[record["schema"]]["id"][:4] for record in all_records]
     check(len(set(tables[: len(records)])) == 1, "the records are not in one table")
     versions, newer_key = [], {}

@@ -45,6 +45,6 @@ pub use origin::Origin;
 pub use settings::{
     ConsensusSettings, ConsoleSettings, DatabaseAuth, DatabaseSettings, FilePath, LedgerSettings,
     LogFormat, LogSettings, LogThreshold, MemberSettings, MempoolSettings, MetricsSettings,
-    MirrorSettings, MultisiteSettings, Names, NodeSettings, ObeliskSettings, P2pSettings, Roles,
-    RpcSettings, Settings, StoreSettings, TracesSettings,
+    MirrorSettings, MultisiteSettings, Names, NodeSettings, P2pSettings, Roles, RpcSettings,
+    Settings, StoreSettings, TracesSettings,
 };

@@ -90,7 +90,7 @@ pub struct Roles {
     pub network: bool,
     /// Serves the SQL database.
     pub pyramid: bool,
-    /// Issues unique ids to applications.
+    /// Issues the ids of the database, also to other members.
     pub obelisk: bool,
 }
 
@@ -99,7 +99,7 @@ settings! {
     node: NodeSettings {
         /// Roles: `network` for the chain, peers and RPC; `pyramid` for the SQL
         /// database; `obelisk` for the ID service of a cluster. `--role` sets them too.
-        roles: Roles = "network", ANY;
+        roles: Roles = "network,pyramid,obelisk", ANY;
     }
     /// JSON-RPC server, over HTTP and WebSocket.
     rpc: RpcSettings {
@@ -283,13 +283,6 @@ settings! {
         /// Listen address for other members, if they connect to another one, as in a
         /// container: IP:PORT.
         listen: Option<SocketAddr> = "", ANY;
-    }
-    /// ID service of the role `obelisk`. Its clients are not authenticated.
-    obelisk: ObeliskSettings {
-        /// Listen address.
-        listen: SocketAddr = "127.0.0.1:7070", ANY;
-        /// Address to register when joining, if it is not the listen address: HOST:PORT.
-        external_address: Option<String> = "", ANY;
     }
     /// Copies of the tables of another database, which follow their source.
     mirror: MirrorSettings {

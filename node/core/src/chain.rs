@@ -41,6 +41,9 @@
 //! signs the block or [`Miner`] finds its nonce, and peers fetch it whole for `Execution::check_branch`. See
 //! [`pyralog_forks`].
 //!
+//! In a cluster, only the active member runs a driver and executes blocks. `Replicator` takes the place of its
+//! committer, and `MemberChain` commits on each member: see `chain/replication.rs`.
+//!
 //! Under `CometBFT`, `AbciThread` takes the place of all three threads.
 //!
 //! Votes go on while blocks are executed, and the next block is executed while the
@@ -54,26 +57,28 @@ mod clock;
 mod committer;
 mod consensus_data;
 mod driver_thread;
+mod duty;
 mod execution;
 mod feed;
 mod halt;
 mod membership;
 mod miner;
 mod proposal_delay;
+mod replication;
 mod signer;
 mod snapshot_writer;
 #[cfg(test)]
 mod tests;
 mod verifier;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pyralog_abci::ExternalApp;
 use pyralog_consensus::Engine;
-use pyralog_driver::{
-    ConsensusLogs, Driver, EngineSwitch, Executor, Now, Settings, SignError, Signer,
-};
+use pyralog_driver::{EngineSwitch, Executor, Settings, SignError, Signer};
 use pyralog_p2p::Network;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -89,11 +94,16 @@ pub use channels::Channels;
 pub use clock::Clock;
 pub use committer::Committer;
 pub use consensus_data::ConsensusDataError;
-pub use consensus_data::{ConsensusData, open_consensus_data, retire_guard};
+pub use consensus_data::{
+    ConsensusData, ConsensusDisk, has_recovered_guard, open_consensus_data, restore_guards,
+    restore_logs, retire_guard, save_recovered_files,
+};
+pub use duty::{Duties, Duty, OpenDuty};
 pub use feed::{ChainHead, Feed};
 pub use halt::Halt;
 pub use miner::{Miner, MinerSettings};
 pub use proposal_delay::{proposal_delay, verifier_timeout};
+pub use replication::RecoveredChain;
 pub use signer::{GuardedKey, NodeSigner, RemoteSignerError, ValidatorKey};
 pub use snapshot_writer::SnapshotWriter;
 
@@ -101,9 +111,10 @@ use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;
 use crate::threads::{NamedThread, spawn};
 use block_server::BlockServer;
-use driver_thread::{DriverInputs, DriverThread};
+use driver_thread::{DriverFactory, DriverInputs, DriverThread, Drivers};
 use execution::Execution;
 use proposal_delay::ProposalDelay;
+use replication::{ChainParts, Replicator};
 use verifier::SyncVerifier;
 
 /// Capacity of the work queue of the ledger and of the event queue of the driver. More
@@ -126,22 +137,18 @@ pub struct ChainComponents<E, S, D, N> {
     pub replica: ChainReplica,
     /// ABCI application beside the ledger; `None` if the network has none.
     pub app: Option<ExternalApp>,
-    /// Consensus engine at the start.
-    pub engine: E,
+    /// Engine, signer and logs.
+    pub duties: Duties<E, S, D>,
+    /// Set while another member of the cluster is the active one.
+    pub is_standby: Arc<AtomicBool>,
     /// Replaces the engine when governance changes the consensus.
     pub engine_switch: EngineSwitch<E>,
     /// `None` if the node does not mine.
     pub miner: Option<Arc<Miner>>,
-    /// `None` for a node that does not validate.
-    pub signer: Option<S>,
-    /// Write-ahead logs of the engine.
-    pub logs: ConsensusLogs<D>,
     /// `None` for a node without peers.
     pub network: Option<Channels<N>>,
     /// Address that proposes blocks; `None` for full nodes.
     pub proposer: Option<Address>,
-    /// Set if the node takes over the validator from another machine.
-    pub is_takeover: bool,
     /// Height of an upgrade that the operator ignores.
     pub skipped_upgrade: Option<Height>,
     /// Time that a block waits for more transactions.
@@ -190,6 +197,10 @@ where
     N: Network,
 {
     /// Starts the threads that decide, execute and commit blocks.
+    #[expect(
+        clippy::too_many_lines,
+        reason = "it wires the parts together, top-down"
+    )]
     pub fn start_threads(self) -> Result<Vec<NamedThread>, ChainStartError> {
         let rules = self.replica.ledger.rules();
         membership::check_upgrade(&rules.config, self.skipped_upgrade)?;
@@ -198,22 +209,12 @@ where
         let store = Arc::clone(self.replica.store());
         check_discarded_rounds(&self.settings, &store)?;
         let executor = Executor::new(self.replica.ledger, last);
-        let now = Now {
-            tick: self.clock.tick(),
-            time: Clock::now(),
+        let factory = DriverFactory {
+            settings: self.settings,
+            engine_switch: self.engine_switch,
+            clock: self.clock,
         };
-        let (mut driver, first) = Driver::start(
-            self.settings,
-            self.engine,
-            self.signer,
-            self.logs,
-            executor.next_height_context(),
-            now,
-        )?;
-        driver.set_engine_switch(self.engine_switch);
-        if self.is_takeover {
-            driver.on_takeover();
-        }
+
         let (commits, blocks) = mpsc::channel(COMMIT_QUEUE_CAPACITY);
         let (events_in, events) = mpsc::channel(QUEUE_CAPACITY);
         let (work_in, work) = mpsc::channel(QUEUE_CAPACITY);
@@ -226,6 +227,31 @@ where
             traces: self.traces,
         };
         let durable_events = events_in.clone();
+        let (drivers, link, committer) = match self.duties {
+            Duties::Alone(duty) => {
+                let started = factory.start(duty, executor.next_height_context())?;
+                (
+                    Drivers::One(Box::new(started)),
+                    None,
+                    spawn("committer", move |_| committer.run(blocks, &durable_events)),
+                )
+            }
+            Duties::Member(groups, open) => {
+                let parts = ChainParts {
+                    committer,
+                    pool: self.pool.clone(),
+                    syncing: Arc::clone(&self.syncing),
+                    validator: self.proposer,
+                    skipped_upgrade: self.skipped_upgrade,
+                };
+                let (replicator, link) = Replicator::attach(groups.clone(), parts, executor.tip())?;
+                self.is_standby.store(true, Ordering::Relaxed);
+                let thread = spawn("replicator", move |runtime| {
+                    runtime.block_on(replicator.run(blocks, durable_events))
+                });
+                (Drivers::InTurn(Box::new(groups), open), Some(link), thread)
+            }
+        };
         let execution = Execution {
             executor,
             app: self.app,
@@ -238,11 +264,14 @@ where
             metrics: Arc::clone(&self.metrics),
             events: events_in.clone(),
             commits,
+            link,
         };
         let (block_server, served) = BlockServer::new(store);
         let host = DriverThread {
-            driver,
-            startup_commands: first,
+            factory,
+            is_standby: self.is_standby,
+            is_member: matches!(drivers, Drivers::InTurn(..)),
+            peers: BTreeMap::new(),
             network: self.network,
             proposal_delay: ProposalDelay::new(self.proposal_delay),
             verifier_timeout: self.verifier_timeout,
@@ -274,7 +303,7 @@ where
         };
         threads.extend([
             spawn("driver", move |runtime| {
-                match runtime.block_on(host.run(inputs)) {
+                match runtime.block_on(host.run(drivers, inputs)) {
                     Err(Halt::Driver(pyralog_driver::Halt::Signer(SignError::Interrupted))) => {
                         Ok(())
                     }
@@ -284,7 +313,7 @@ where
             spawn("execution", move |runtime| {
                 runtime.block_on(execution.run(work))
             }),
-            spawn("committer", move |_| committer.run(blocks, &durable_events)),
+            committer,
         ]);
         Ok(threads)
     }

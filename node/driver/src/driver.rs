@@ -353,7 +353,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 self.start_height_if_ready()?;
             }
             Event::Verified(response) => self.on_verified(response)?,
-            Event::Served { to, bytes } => self.on_served(to, bytes),
+            Event::Served { to, bytes } => self.peers.on_served(to, bytes, self.now.tick),
             Event::ShortIdsResolved { from, block, ids } => {
                 self.on_short_ids_resolved(from, block, ids)?;
             }

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pyralog_chain::Tip;
 use pyralog_chain::abci::AppResults;
 use pyralog_chain::{
     Application, BlockDraft, CheckError, ExecutionOutput, FinalizeError as LedgerError, FullBlock,
@@ -34,6 +35,17 @@ pub struct Executor<R> {
 struct LastBlock {
     block: Arc<Block>,
     certificate: Certificate,
+}
+
+/// Final block after which an executor can continue, once the block is durable. Clones share the state tree.
+#[derive(Clone, Debug)]
+pub struct DurableTip {
+    /// State after the block.
+    pub tip: Tip,
+    /// State that its header commits to; `None` for genesis.
+    pub provable: Option<ProvableState>,
+    /// The block with its certificate; `None` for genesis.
+    pub block: Option<(Arc<Block>, Certificate)>,
 }
 
 /// Content of a block to build, besides its transactions.
@@ -103,6 +115,26 @@ impl<R: StateReader> Executor<R> {
         Self {
             ledger,
             last_block: last,
+        }
+    }
+
+    /// Continues after a durable block that this executor has not finalized.
+    pub fn reset(&mut self, durable: DurableTip) {
+        self.ledger.reset(durable.tip, durable.provable);
+        self.last_block = durable
+            .block
+            .map(|(block, certificate)| LastBlock { block, certificate });
+    }
+
+    /// Returns the last final block, with all that an executor needs to continue after it.
+    pub fn tip(&self) -> DurableTip {
+        DurableTip {
+            tip: self.ledger.info().clone(),
+            provable: self.ledger.provable().cloned(),
+            block: self
+                .last_block
+                .clone()
+                .map(|last| (last.block, last.certificate)),
         }
     }
 

@@ -55,6 +55,7 @@ mod logs;
 mod message;
 mod peers;
 mod signer;
+mod standby;
 pub mod tx_gossip;
 mod verifier;
 
@@ -64,10 +65,12 @@ pub use driver::{Driver, EngineSwitch, NON_DURABLE_COUNT_MAX, STATUS_INTERVAL, S
 pub use error::{Halt, Violation, Warning};
 pub use events::{DriverCommand, Event, FoundTransaction, HeightContext, Recipients, Settings};
 pub use executor::{
-    BlockTemplate, BuildError, Executor, FinalizeError, FinalizedBlock, ValidationResult,
+    BlockTemplate, BuildError, DurableTip, Executor, FinalizeError, FinalizedBlock,
+    ValidationResult,
 };
 pub use logs::{ConsensusLogs, ConsensusLogsError};
 pub use message::{BlockMessage, CompactBlock, NetworkMessage, TRANSACTIONS_RESPONSE_BYTES_MAX};
 pub use pyralog_consensus::Now;
 pub use pyralog_safety::wal::Salt;
 pub use signer::{LocalSigner, SignError, Signer};
+pub use standby::Standby;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use pyralog_consensus::Tick;
 use pyralog_p2p::PeerId;
+use pyralog_primitives::ByteCount;
 use pyralog_primitives::block::BLOCK_BYTES_MAX;
 
 /// Maximum number of peers. The network has a limit too.
@@ -19,6 +20,10 @@ const STATUS_INTERVAL_MICROS: u64 = 50_000;
 const SERVED_BYTES_PER_SECOND: u64 = BLOCK_BYTES_MAX as u64;
 /// Burst: two of the largest blocks at once.
 const SERVED_BURST_MICROS: u64 = 2_000_000;
+/// Minimum cost of a response with final blocks in the budget of a peer. Too low: one
+/// peer keeps the disk busy. Too high: a syncing node has to wait.
+pub(crate) const SERVED_BYTES_MIN: u64 = 512 * 1024;
+
 /// Cost of a request, besides the length of the response.
 const REQUEST_COST_BYTES: u64 = 4 * 1024;
 /// Number of consensus messages that a peer may send per second, besides those for each
@@ -91,6 +96,20 @@ impl PeerBudgets {
             self.charge_response(peer, REQUEST_COST_BYTES, now);
         }
         may
+    }
+
+    /// Like [`Self::try_charge_request`], for a request for final blocks.
+    pub(crate) fn try_charge_blocks(&mut self, peer: PeerId, now: Tick) -> bool {
+        let may = self.try_charge_request(peer, now);
+        if may {
+            self.charge_response(peer, SERVED_BYTES_MIN, now);
+        }
+        may
+    }
+
+    /// Charges the rest of a response with final blocks. Its length is known only once it was sent.
+    pub(crate) fn on_served(&mut self, peer: PeerId, bytes: ByteCount, now: Tick) {
+        self.charge_response(peer, bytes.get().saturating_sub(SERVED_BYTES_MIN), now);
     }
 
     /// Charges a response to the budget of a peer.

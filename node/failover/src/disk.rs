@@ -4,34 +4,40 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use pyralog_primitives::ByteCount;
-use pyralog_raft::Group;
 use pyralog_safety::disk::{Disk, DiskError, DiskOperation};
-use tokio::sync::watch;
 use tokio::task::unconstrained;
 
-use crate::files::{Change, FileCommand, FileName, ReplicatedFiles, Reply};
+use crate::files::{Change, FileCommand, FileName, Reply};
+use crate::member::{NetworkGroups, Tenure};
 
-/// Files as one validator process has opened them.
+/// Files as one takeover has opened them.
 pub(crate) struct Session {
-    pub(crate) group: Group,
-    pub(crate) files: ReplicatedFiles,
-    /// Random id of the process.
+    pub(crate) groups: NetworkGroups,
+    /// Random id of the takeover.
     pub(crate) owner: u64,
-    /// Whether this member leads the group.
-    pub(crate) leads: watch::Receiver<bool>,
+    pub(crate) tenure: Tenure,
 }
 
 impl Session {
-    /// Replicates a command. Returns an error if this process may not write any more.
-    pub(crate) async fn propose(&self, command: &FileCommand) -> Result<(), String> {
+    /// Replicates a command, and blocks meanwhile. Returns an error if this session may not write any more.
+    pub(crate) fn propose(&self, command: &FileCommand) -> Result<(), String> {
+        // The caller may be a Tokio task that has exhausted its budget. Its runtime, which this call blocks, would
+        // never wake a constrained future.
+        block_on(unconstrained(self.replicate(command)))
+            .inspect_err(|_| self.groups.resign(self.tenure))
+    }
+
+    async fn replicate(&self, command: &FileCommand) -> Result<(), String> {
         let command = borsh::to_vec(command).expect("writing to memory cannot fail");
-        let mut leads = self.leads.clone();
-        let replied = tokio::select! {
-            replied = self.group.propose(command) => replied.ok(),
-            // Also completes if the member has stopped.
-            _ = leads.wait_for(|leads| !leads) => None,
-        };
-        let replied = replied.ok_or("this member has lost the leadership of its cluster")?;
+        let proposed = self
+            .groups
+            .signing
+            .propose_in_term(self.tenure.signing_term, command);
+        let replied = self
+            .groups
+            .during(self.tenure, proposed)
+            .await
+            .ok_or("this member has lost the leadership of its cluster")?;
         match borsh::from_slice(&replied) {
             Ok(Reply::Done) => Ok(()),
             Ok(Reply::OtherOwner) => Err("another process has taken over the validator".to_owned()),
@@ -40,7 +46,7 @@ impl Session {
     }
 }
 
-/// Replicated file, for one validator process. A write is durable once a majority of the members has it on the disk.
+/// Replicated file, for one takeover. A write is durable once a majority of the members has it on the disk.
 pub struct ReplicatedDisk {
     session: Arc<Session>,
     file: FileName,
@@ -65,6 +71,7 @@ impl ReplicatedDisk {
             FileName::EvenLog => "the replicated log of even heights",
             FileName::OddLog => "the replicated log of odd heights",
             FileName::Guard => "the replicated signing guard",
+            FileName::Attestations => "the replicated guard of attestations",
         };
         name.to_owned()
     }
@@ -91,9 +98,7 @@ impl ReplicatedDisk {
             file: self.file,
             changes: std::mem::take(&mut self.changes),
         };
-        // The caller may be a Tokio task that has exhausted its budget. Its runtime, which this call blocks, would
-        // never wake a constrained future.
-        block_on(unconstrained(self.session.propose(&command))).map_err(|cause| {
+        self.session.propose(&command).map_err(|cause| {
             self.poisoned = Some(doing);
             DiskError::TakenOver {
                 file: self.name(),
@@ -106,7 +111,11 @@ impl ReplicatedDisk {
 impl Disk for ReplicatedDisk {
     fn read(&mut self, bytes_max: ByteCount) -> Result<Option<Vec<u8>>, DiskError> {
         self.replicate(DiskOperation::Reading)?;
-        let content = self.session.files.read(self.file);
+        let content = self
+            .session
+            .groups
+            .files
+            .read(|content| content.read(self.file).map(<[u8]>::to_vec));
         let bytes = content.as_ref().map_or(0, Vec::len) as u64;
         if bytes > bytes_max.get() {
             return Err(DiskError::TooLarge {

@@ -1,32 +1,19 @@
-//! Files of the consensus as a replicated state machine.
-//!
-//! The content is in memory. It is written to one file when the Raft log is purged; after a crash, the log
-//! has the commands since then.
-
-use std::fs::File;
-use std::io::{self, Read as _, Write as _};
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+//! Files of the consensus as the state of the group `signing`.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use bytes::Bytes;
-use pyralog_io::file::{Access, write_atomically_with};
-use pyralog_primitives::codec::Canonical as _;
-use pyralog_raft::{Applied, SNAPSHOT_CHUNK_BYTES_MAX, Snapshot, SnapshotInstaller, StateMachine};
-
-/// Maximum length of all files: more than both logs and the guard can have. Too low: a member that was away
-/// cannot return. Too high: a broken member takes more memory.
-const CONTENT_BYTES_MAX: usize = 256 * 1024 * 1024;
+use pyralog_server::SmallState;
 
 /// Replicated file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(crate) enum FileName {
+pub enum FileName {
     /// Write-ahead log of even heights.
     EvenLog,
     /// Write-ahead log of odd heights.
     OddLog,
     /// Signing guard.
     Guard,
+    /// Guard of attestations and slots.
+    Attestations,
 }
 
 /// Command of a validator process.
@@ -52,7 +39,8 @@ pub(crate) enum Change {
 
 /// Reply of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(crate) enum Reply {
+pub enum Reply {
+    /// The command is applied.
     Done,
     /// Another process has taken over the files.
     OtherOwner,
@@ -60,23 +48,19 @@ pub(crate) enum Reply {
     Invalid,
 }
 
+/// Content of all replicated files.
 #[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
-struct Content {
+pub struct SigningFiles {
     /// Process that may write.
     owner: Option<u64>,
     even_log: Option<Vec<u8>>,
     odd_log: Option<Vec<u8>>,
     guard: Option<Vec<u8>>,
+    attestations: Option<Vec<u8>>,
 }
 
-impl Content {
-    fn file(&mut self, name: FileName) -> &mut Option<Vec<u8>> {
-        match name {
-            FileName::EvenLog => &mut self.even_log,
-            FileName::OddLog => &mut self.odd_log,
-            FileName::Guard => &mut self.guard,
-        }
-    }
+impl SmallState for SigningFiles {
+    type Reply = Reply;
 
     fn apply(&mut self, command: &[u8]) -> Reply {
         match borsh::from_slice(command) {
@@ -87,6 +71,27 @@ impl Content {
             Ok(FileCommand::Write { owner, .. }) if self.owner != Some(owner) => Reply::OtherOwner,
             Ok(FileCommand::Write { file, changes, .. }) => self.write(file, changes),
             Err(_) => Reply::Invalid,
+        }
+    }
+}
+
+impl SigningFiles {
+    /// Returns a file; `None` if it does not exist.
+    pub fn read(&self, name: FileName) -> Option<&[u8]> {
+        match name {
+            FileName::EvenLog => self.even_log.as_deref(),
+            FileName::OddLog => self.odd_log.as_deref(),
+            FileName::Guard => self.guard.as_deref(),
+            FileName::Attestations => self.attestations.as_deref(),
+        }
+    }
+
+    fn file(&mut self, name: FileName) -> &mut Option<Vec<u8>> {
+        match name {
+            FileName::EvenLog => &mut self.even_log,
+            FileName::OddLog => &mut self.odd_log,
+            FileName::Guard => &mut self.guard,
+            FileName::Attestations => &mut self.attestations,
         }
     }
 
@@ -106,151 +111,6 @@ impl Content {
     }
 }
 
-#[derive(Default)]
-struct State {
-    applied: Option<Applied>,
-    content: Content,
-    /// Whether the file on the disk has this state.
-    is_saved: bool,
-}
-
-/// Copy of the files on one member. Clones share it.
-#[derive(Clone)]
-pub(crate) struct ReplicatedFiles {
-    path: PathBuf,
-    state: Arc<Mutex<State>>,
-}
-
-impl ReplicatedFiles {
-    /// Reads the last saved state, or creates an empty one.
-    pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        let mut state = State::default();
-        if path.exists() {
-            (state.applied, state.content) = read_state(path)?;
-            state.is_saved = true;
-        }
-        let files = Self {
-            path: path.to_owned(),
-            state: Arc::new(Mutex::new(state)),
-        };
-        files.save()?;
-        Ok(files)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn read(&self, file: FileName) -> Option<Vec<u8>> {
-        self.lock().content.file(file).clone()
-    }
-
-    pub(crate) fn has_guard(&self) -> bool {
-        self.lock().content.guard.is_some()
-    }
-
-    fn save(&self) -> io::Result<()> {
-        let mut state = self.lock();
-        if state.is_saved {
-            return Ok(());
-        }
-        let applied = state.applied.as_ref().map(Applied::encode);
-        let bytes = borsh::to_vec(&(applied, &state.content))?;
-        write_atomically_with(&self.path, Access::Default, |file| {
-            file.write_all(blake3::hash(&bytes).as_bytes())?;
-            file.write_all(&bytes)
-        })?;
-        state.is_saved = true;
-        Ok(())
-    }
-}
-
-fn read_state(path: &Path) -> io::Result<(Option<Applied>, Content)> {
-    let corrupt = || {
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the replicated files are corrupt",
-        )
-    };
-    let mut bytes = Vec::new();
-    let limit = CONTENT_BYTES_MAX as u64 + 1024 * 1024;
-    File::open(path)?.take(limit).read_to_end(&mut bytes)?;
-    let (hash, content) = bytes.split_first_chunk::<32>().ok_or_else(corrupt)?;
-    if blake3::hash(content).as_bytes() != hash {
-        return Err(corrupt());
-    }
-    let (applied, content): (Option<Vec<u8>>, Content) = borsh::from_slice(content)?;
-    let applied = applied.as_deref().map(Applied::decode).transpose();
-    Ok((applied.map_err(|_| corrupt())?, content))
-}
-
-impl StateMachine for ReplicatedFiles {
-    fn applied(&self) -> io::Result<Option<Applied>> {
-        Ok(self.lock().applied.clone())
-    }
-
-    fn apply(&self, commands: &[Bytes], applied: &Applied) -> io::Result<Vec<Vec<u8>>> {
-        let mut state = self.lock();
-        let replies = commands.iter().map(|command| state.content.apply(command));
-        let replies: Vec<Reply> = replies.collect();
-        state.applied = Some(applied.clone());
-        state.is_saved = false;
-        replies.iter().map(borsh::to_vec).collect()
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.save()
-    }
-
-    fn snapshot(&self) -> io::Result<Snapshot> {
-        let state = self.lock();
-        let applied = state.applied.clone().ok_or(io::ErrorKind::NotFound)?;
-        let content = Bytes::from(borsh::to_vec(&state.content)?);
-        let starts = (0..content.len()).step_by(SNAPSHOT_CHUNK_BYTES_MAX);
-        let chunks = starts.map(move |start| {
-            let end = content.len().min(start + SNAPSHOT_CHUNK_BYTES_MAX);
-            Ok(content.slice(start..end))
-        });
-        Ok(Snapshot {
-            applied,
-            chunks: Box::new(chunks),
-        })
-    }
-
-    fn receive_snapshot(&self) -> io::Result<Box<dyn SnapshotInstaller>> {
-        Ok(Box::new(ReceivedFiles {
-            files: self.clone(),
-            content: Vec::new(),
-        }))
-    }
-}
-
-/// Files that another member sends.
-struct ReceivedFiles {
-    files: ReplicatedFiles,
-    content: Vec<u8>,
-}
-
-impl SnapshotInstaller for ReceivedFiles {
-    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        if self.content.len() + chunk.len() > CONTENT_BYTES_MAX {
-            return Err(io::ErrorKind::FileTooLarge.into());
-        }
-        self.content.extend_from_slice(&chunk);
-        Ok(())
-    }
-
-    fn install(self: Box<Self>, applied: &Applied) -> io::Result<()> {
-        let content = borsh::from_slice(&self.content)?;
-        *self.files.lock() = State {
-            applied: Some(applied.clone()),
-            content,
-            is_saved: false,
-        };
-        self.files.save()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -267,7 +127,7 @@ mod tests {
 
     #[test]
     fn only_the_last_process_that_opened_the_files_writes() {
-        let mut content = Content::default();
+        let mut content = SigningFiles::default();
         let open = |owner| borsh::to_vec(&FileCommand::Open(owner)).unwrap();
         assert_eq!(content.apply(&write(1, Vec::new())), Reply::OtherOwner);
         assert_eq!(content.apply(&open(1)), Reply::Done);

@@ -1,162 +1,188 @@
-//! Member of the cluster of a validator.
+//! The groups `signing` and `chain` on one member.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_members::{MemberDir, MemberDirError};
-use pyralog_raft::{Group, Role};
-use pyralog_server::{MemberError, RaftMember};
+use bytes::Bytes;
+use pyralog_raft::{Group, ProposeError, Role};
+use pyralog_server::{CHAIN, MemberError, RaftMember, SIGNING, SmallMachine};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::chain::{APPLIED, ChainMachine};
 use crate::disk::{ReplicatedDisk, Session};
-use crate::files::{FileCommand, FileName, ReplicatedFiles};
+use crate::files::{FileCommand, FileName, SigningFiles};
 
-/// File with the replicated files, in the directory of the member.
-const FILES: &str = "consensus";
-/// Interval at which the member polls its Raft role. Too low: CPU time. Too high: a new leader signs later.
+/// Interval at which the member polls its Raft roles. Too low: CPU time. Too high: a new leader signs later.
 const ROLE_INTERVAL: Duration = Duration::from_millis(50);
-/// Time without a majority after which a member gives up the validator. Too low: it does so when the machines
-/// are busy. Too high: it stops late, which only delays its restart.
+
+/// Time without a majority after which a member stands by. Too low: it does so when the machines are busy. Too high: it
+/// is active beside its successor for longer.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Error of starting a member, or of taking over the validator. The operator must act.
-#[derive(Debug, thiserror::Error)]
-pub enum FailoverError {
-    /// The directory is invalid.
-    #[error(transparent)]
-    Dir(#[from] MemberDirError),
-    /// The directory is not that of a member.
-    #[error("{} is not a member directory; create one with pyralog cluster create", .0.display())]
-    NoMember(std::path::PathBuf),
-    /// The replicated files cannot be read.
-    #[error("cannot read the replicated files of the consensus: {0}")]
-    Files(io::Error),
-    /// The Raft group cannot be started.
-    #[error(transparent)]
-    Member(#[from] MemberError),
-    /// Another process has taken over meanwhile.
-    #[error("cannot take over the validator: {0}")]
-    Rejected(String),
-    /// The system returned no random numbers.
-    #[error("the system returned no random numbers: {0}")]
-    Randomness(getrandom::Error),
-}
-
-/// Replicated files of the consensus, for one validator process.
+/// Replicated files of the consensus, for one takeover.
 pub struct ConsensusDisks {
     /// Write-ahead logs of even and odd heights.
     pub logs: [ReplicatedDisk; 2],
     /// Signing guard.
     pub guard: ReplicatedDisk,
+    /// Guard of attestations and slots.
+    pub attestations: ReplicatedDisk,
 }
 
-/// Running member of the cluster of a validator.
-pub struct ValidatorMember {
-    dir: MemberDir,
-    member: RaftMember,
-    files: ReplicatedFiles,
-    leads: watch::Receiver<bool>,
+/// Period in which this member is active. A failed write ends it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tenure {
+    /// Tells apart the periods within the same terms.
+    serial: u64,
+    pub(crate) signing_term: u64,
+    /// Raft term in which the member leads the group `chain`.
+    pub term: u64,
 }
 
-impl ValidatorMember {
-    /// Starts the member with this directory.
-    pub async fn start(path: &Path) -> Result<Self, FailoverError> {
-        let dir = MemberDir::find(path)?;
-        let dir = dir.ok_or_else(|| FailoverError::NoMember(path.to_owned()))?;
-        RaftMember::use_for_validator(&dir)?;
-        // Without it, the member could forget what the validator has signed.
-        RaftMember::check_data(&dir, &[FILES])?;
-        let files = ReplicatedFiles::open(&path.join(FILES)).map_err(FailoverError::Files)?;
-        let member = RaftMember::start(&dir, Arc::new(files.clone())).await?;
-        let (sender, leads) = watch::channel(false);
-        let group = member.group.clone();
-        tokio::spawn(async move {
-            // Both end when the group stops.
-            tokio::select! {
-                () = watch_role(&group, &sender) => {}
-                () = group.run_early_elections() => {}
-            }
-            sender.send_replace(false);
-        });
-        Ok(Self {
-            dir,
-            member,
+/// Copies of the chain and of the validator's files on one member. Clones share them.
+#[derive(Clone)]
+pub struct NetworkGroups {
+    pub(crate) signing: Group,
+    pub(crate) files: SmallMachine<SigningFiles>,
+    chain: Group,
+    machine: ChainMachine,
+    tenure: watch::Sender<Option<Tenure>>,
+}
+
+impl NetworkGroups {
+    /// Starts both groups. `store` is the directory of the chain's store.
+    pub async fn start(member: &RaftMember, store: &Path) -> Result<Self, MemberError> {
+        let (files, machine) = (
+            SmallMachine::of_signing(member.dir())?,
+            ChainMachine::open(member.dir(), store)?,
+        );
+        let groups = Self {
+            signing: member.start_group(SIGNING, Arc::new(files.clone())).await?,
+            chain: member.start_group(CHAIN, Arc::new(machine.clone())).await?,
             files,
-            leads,
-        })
+            machine,
+            tenure: watch::Sender::new(None),
+        };
+        tokio::spawn(groups.clone().watch_roles());
+        Ok(groups)
     }
 
-    /// Reports whether this member leads the cluster.
-    pub fn leads(&self) -> bool {
-        *self.leads.borrow()
+    /// Returns the state machine of the group `chain`.
+    pub const fn machine(&self) -> &ChainMachine {
+        &self.machine
+    }
+
+    /// Returns the tenure of this member; `None` while it stands by.
+    pub fn tenure(&self) -> watch::Receiver<Option<Tenure>> {
+        self.tenure.subscribe()
     }
 
     /// Reports whether the cluster has a signing guard.
     pub fn has_guard(&self) -> bool {
-        self.files.has_guard()
+        self.files
+            .read(|content| content.read(FileName::Guard).is_some())
     }
 
-    /// Fails if this member cannot continue: because it was removed, or its disk has failed.
-    pub fn check(&self) -> Result<(), FailoverError> {
-        Ok(self.member.check(&self.dir)?)
-    }
-
-    /// Waits until this member leads the cluster.
-    pub async fn wait_until_leader(&self) {
-        let mut leads = self.leads.clone();
-        if leads.wait_for(|leads| *leads).await.is_err() {
-            // The member has stopped.
-            std::future::pending::<()>().await;
-        }
-    }
-
-    /// Takes over the files of the consensus. Earlier processes cannot write any more.
-    pub async fn take_over(&self) -> Result<ConsensusDisks, FailoverError> {
-        let mut owner = [0; 8];
-        getrandom::fill(&mut owner).map_err(FailoverError::Randomness)?;
+    /// Takes over the files, so that earlier owners cannot write any more. Blocks for a Raft round. Returns `None` if
+    /// the tenure has ended.
+    pub fn take_over(&self, tenure: Tenure) -> Result<Option<ConsensusDisks>, getrandom::Error> {
         let session = Arc::new(Session {
-            group: self.member.group.clone(),
-            files: self.files.clone(),
-            owner: u64::from_le_bytes(owner),
-            leads: self.leads.clone(),
+            groups: self.clone(),
+            owner: getrandom::u64()?,
+            tenure,
         });
         // Its reply means that this member has applied everything before.
-        let opened = session.propose(&FileCommand::Open(session.owner)).await;
-        opened.map_err(FailoverError::Rejected)?;
+        let opened = session.propose(&FileCommand::Open(session.owner));
         let disk = |file| ReplicatedDisk::new(&session, file);
-        Ok(ConsensusDisks {
+        Ok(opened.ok().map(|()| ConsensusDisks {
             logs: [disk(FileName::EvenLog), disk(FileName::OddLog)],
             guard: disk(FileName::Guard),
-        })
+            attestations: disk(FileName::Attestations),
+        }))
     }
 
-    /// Stops the member. Another one takes over soon.
-    pub async fn stop(self) {
-        self.member.stop().await;
+    /// Replicates a command of the group `chain`, and reports whether this member has applied it. If not, the tenure has
+    /// ended, so no later command of it follows.
+    pub async fn replicate(&self, tenure: Tenure, command: Bytes) -> bool {
+        let reply = self
+            .during(tenure, self.chain.propose_in_term(tenure.term, command))
+            .await;
+        let is_applied = reply.is_some_and(|reply| reply == APPLIED);
+        if !is_applied {
+            self.resign(tenure);
+        }
+        is_applied
     }
-}
 
-/// Keeps `leads` up to date until the group stops.
-async fn watch_role(group: &Group, leads: &watch::Sender<bool>) {
-    let mut last_contact = Instant::now();
-    loop {
-        let role = group.status().role;
-        if role == Role::Stopped {
-            return;
+    /// Reports whether a tenure is over.
+    pub fn has_ended(&self, tenure: Tenure) -> bool {
+        *self.tenure.borrow() != Some(tenure)
+    }
+
+    /// Ends a tenure. Another one follows if the member still leads both groups.
+    pub(crate) fn resign(&self, tenure: Tenure) {
+        self.tenure
+            .send_if_modified(|current| current.take_if(|current| *current == tenure).is_some());
+    }
+
+    /// Waits for the reply to a proposal, at most until the tenure ends.
+    pub(crate) async fn during(
+        &self,
+        tenure: Tenure,
+        proposal: impl Future<Output = Result<Vec<u8>, ProposeError>>,
+    ) -> Option<Vec<u8>> {
+        let mut current = self.tenure();
+        tokio::select! {
+            biased;
+            _ = current.wait_for(|current| *current != Some(tenure)) => None,
+            reply = proposal => reply.ok(),
         }
-        let has_majority = role == Role::Leader
-            && timeout(LOSS_TIMEOUT, group.confirm_leadership()).await == Ok(true);
-        if has_majority {
-            last_contact = Instant::now();
+    }
+
+    /// Keeps the tenure up to date until a group stops.
+    async fn watch_roles(self) {
+        let (mut last_contact, mut serial) = (Instant::now(), 0);
+        loop {
+            let roles = [self.signing.status().role, self.chain.status().role];
+            let is_leader = roles == [Role::Leader; 2];
+            let confirm = async {
+                Some((
+                    self.signing.confirm_term().await?,
+                    self.chain.confirm_term().await?,
+                ))
+            };
+            let confirmed = if is_leader {
+                timeout(LOSS_TIMEOUT, confirm).await.ok().flatten()
+            } else {
+                None
+            };
+            if confirmed.is_some() {
+                last_contact = Instant::now();
+            }
+            self.tenure.send_if_modified(|tenure| {
+                let before = *tenure;
+                match confirmed {
+                    Some(terms)
+                        if before.map(|own| (own.signing_term, own.term)) != Some(terms) =>
+                    {
+                        serial += 1;
+                        *tenure = Some(Tenure {
+                            serial,
+                            signing_term: terms.0,
+                            term: terms.1,
+                        });
+                    }
+                    None if !is_leader || last_contact.elapsed() > LOSS_TIMEOUT => *tenure = None,
+                    _ => {}
+                }
+                *tenure != before
+            });
+            if roles.contains(&Role::Stopped) {
+                return;
+            }
+            sleep(ROLE_INTERVAL).await;
         }
-        let is_lost = role != Role::Leader || last_contact.elapsed() > LOSS_TIMEOUT;
-        leads.send_if_modified(|leads| {
-            let now = has_majority || *leads && !is_lost;
-            std::mem::replace(leads, now) != now
-        });
-        sleep(ROLE_INTERVAL).await;
     }
 }

@@ -2,13 +2,16 @@
 
 #![cfg(test)]
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pyralog_failover::ValidatorMember;
+use pyralog_failover::{ConsensusDisks, NetworkGroups};
 use pyralog_members::{MemberAddresses, MemberDir};
+use pyralog_members::{NetworkProfile, Profile};
 use pyralog_primitives::ByteCount;
+use pyralog_primitives::{GenesisHash, Hash};
 use pyralog_safety::disk::{Disk, DiskError};
+use pyralog_server::{MemberNode, RaftMember};
 use tokio::task::coop::{consume_budget, has_budget_remaining};
 
 const MAX: ByteCount = ByteCount::new(1_000);
@@ -25,7 +28,54 @@ fn create(root: &tempfile::TempDir, count: usize) -> Vec<PathBuf> {
     MemberDir::create_all(&root.path().join("all"), &pairs).unwrap()
 }
 
-async fn leader(members: &[Option<ValidatorMember>]) -> usize {
+/// Member without a database.
+struct Member(RaftMember, NetworkGroups);
+
+impl Member {
+    async fn start(dir: &Path, can_sign: bool) -> Self {
+        let raft = RaftMember::start(
+            MemberDir::find(dir).unwrap().unwrap(),
+            MemberNode {
+                can_sign,
+                profile: Profile {
+                    network: Some(NetworkProfile {
+                        chain_id: "test".to_owned(),
+                        genesis: GenesisHash::new(Hash::new([0; 32])),
+                        is_dev: false,
+                        validator_key: None,
+                    }),
+                    ..Profile::default()
+                },
+                ..MemberNode::default()
+            },
+        )
+        .await
+        .unwrap();
+        std::fs::create_dir_all(dir.join("store")).unwrap();
+        let signing = NetworkGroups::start(&raft, &dir.join("store"))
+            .await
+            .unwrap();
+        raft.complete_start().unwrap();
+        Self(raft, signing)
+    }
+
+    async fn wait_until_leader(&self) {
+        if self.1.tenure().wait_for(Option::is_some).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    fn take_over(&self) -> ConsensusDisks {
+        let tenure = self.1.tenure().borrow().unwrap();
+        self.1.take_over(tenure).unwrap().unwrap()
+    }
+
+    async fn stop(self) {
+        self.0.stop().await;
+    }
+}
+
+async fn leader(members: &[Option<Member>]) -> usize {
     let waits = members.iter().enumerate().filter_map(|(index, member)| {
         let member = member.as_ref()?;
         Some(Box::pin(async move {
@@ -42,10 +92,10 @@ async fn next_leader_continues_the_files_and_the_last_one_cannot_write() {
     let dirs = create(&root, 3);
     let mut members = Vec::new();
     for dir in &dirs {
-        members.push(Some(ValidatorMember::start(dir).await.unwrap()));
+        members.push(Some(Member::start(dir, true).await));
     }
     let first = leader(&members).await;
-    let mut old = members[first].as_ref().unwrap().take_over().await.unwrap();
+    let mut old = members[first].as_ref().unwrap().take_over();
     assert_eq!(old.guard.read(MAX), Ok(None));
     old.guard.replace(b"signed 1").unwrap();
     let [even, odd] = &mut old.logs;
@@ -57,13 +107,13 @@ async fn next_leader_continues_the_files_and_the_last_one_cannot_write() {
     odd.append(b", vote").unwrap();
 
     // A second process on the same member also ends the first one.
-    let mut same = members[first].as_ref().unwrap().take_over().await.unwrap();
+    let mut same = members[first].as_ref().unwrap().take_over();
     assert!(matches!(odd.sync(), Err(DiskError::TakenOver { .. })));
     assert!(matches!(odd.append(b""), Err(DiskError::Poisoned { .. })));
 
     members[first].take().unwrap().stop().await;
     let next = leader(&members).await;
-    let mut new = members[next].as_ref().unwrap().take_over().await.unwrap();
+    let mut new = members[next].as_ref().unwrap().take_over();
     assert!(matches!(
         same.guard.replace(b"signed 2"),
         Err(DiskError::TakenOver { .. })
@@ -76,10 +126,10 @@ async fn next_leader_continues_the_files_and_the_last_one_cannot_write() {
     even.sync().unwrap();
 
     // The member that was away has everything again.
-    members[first] = Some(ValidatorMember::start(&dirs[first]).await.unwrap());
+    members[first] = Some(Member::start(&dirs[first], true).await);
     members[next].take().unwrap().stop().await;
     let last = leader(&members).await;
-    let mut disks = members[last].as_ref().unwrap().take_over().await.unwrap();
+    let mut disks = members[last].as_ref().unwrap().take_over();
     assert_eq!(disks.logs[0].read(MAX), Ok(Some(b"height 2".to_vec())));
     for member in members.into_iter().flatten() {
         member.stop().await;
@@ -90,9 +140,9 @@ async fn next_leader_continues_the_files_and_the_last_one_cannot_write() {
 #[tokio::test(flavor = "multi_thread")]
 async fn write_completes_in_a_task_without_budget() {
     let root = tempfile::tempdir().unwrap();
-    let member = ValidatorMember::start(&create(&root, 1)[0]).await.unwrap();
+    let member = Member::start(&create(&root, 1)[0], true).await;
     member.wait_until_leader().await;
-    let mut disks = member.take_over().await.unwrap();
+    let mut disks = member.take_over();
     let (sender, written) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -108,4 +158,18 @@ async fn write_completes_in_a_task_without_budget() {
     let written = tokio::time::timeout(Duration::from_mins(1), written).await;
     assert_eq!(written.expect("the write hangs"), Ok(Ok(())));
     member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_without_a_key_hands_the_validator_to_one_with_a_key() {
+    let root = tempfile::tempdir().unwrap();
+    let mut members = Vec::new();
+    // The first member creates the groups, and so leads them at first.
+    for (index, dir) in create(&root, 3).iter().enumerate() {
+        members.push(Some(Member::start(dir, index == 2).await));
+    }
+    members[2].as_ref().unwrap().wait_until_leader().await;
+    for member in members.into_iter().flatten() {
+        member.stop().await;
+    }
 }

@@ -31,6 +31,8 @@ pub struct RpcContext {
     pub genesis_document: String,
     /// Address of the validator; `None` for a full node.
     pub validator: Option<Address>,
+    /// Whether another member of the cluster signs for that validator.
+    pub is_standby: Arc<AtomicBool>,
     /// Store of the chain.
     pub store: Arc<Store>,
     /// Publishes durable blocks.

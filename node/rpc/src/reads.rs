@@ -67,7 +67,11 @@ pub(crate) async fn node_status(context: &RpcContext) -> NodeStatus {
         // Simulations run on the last final block, and the next block follows the head.
         base_fee: head.chain.base_fee.max(counts.base_fee),
         suggested_tip: counts.suggested_tip,
-        validator: context.validator,
+        validator: context.validator.filter(|_| {
+            !context
+                .is_standby
+                .load(std::sync::atomic::Ordering::Relaxed)
+        }),
     }
 }
 

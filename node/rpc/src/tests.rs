@@ -82,6 +82,7 @@ fn test_context() -> TestContext {
         genesis,
         genesis_document: document,
         validator: None,
+        is_standby: Arc::default(),
         store,
         feed,
         pool: pool.handle,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use pyralog_api::{Hex, PyralogClient as _, Subject, TransactionStatus, WaitFor};
 use pyralog_chain::fees::{default_tip, fee_limit};
 use pyralog_chain::transaction_compute;
+use pyralog_primitives::action::Name;
 use pyralog_primitives::action::{Action, Writers};
 use pyralog_primitives::codec::{Canonical as _, List, Version};
 use pyralog_primitives::state::{JournalState, StateKey};
@@ -14,6 +15,7 @@ use pyralog_pyramid::PartitionSnapshot;
 use pyralog_records::Anchor;
 use pyralog_session::AnchorService;
 use tokio::time::sleep;
+use tracing::warn;
 
 use crate::anchor::{AnchoringError, Chain};
 
@@ -29,6 +31,9 @@ const PROOF_PAUSE: Duration = Duration::from_millis(200);
 /// Number of requests for the proof.
 const PROOF_COUNT_MAX: u32 = 100;
 
+/// Number of names that a restored database tries for its new journal. Earlier restores of the same backup have the others.
+const FORK_COUNT_MAX: u32 = 256;
+
 impl Chain {
     /// Anchors all committed records. Returns their number.
     pub(crate) async fn anchor(
@@ -37,8 +42,12 @@ impl Chain {
     ) -> Result<LeafCount, AnchoringError> {
         let log = service.record_log()?;
         let version = log.version();
-        let stored = log.latest_anchor()?.map(|(anchor, _)| anchor.count);
-        if version == LeafCount::new(0) || stored == Some(version) {
+        let stored = log.latest_anchor()?.map(|(anchor, _)| anchor);
+        if version == LeafCount::new(0)
+            || stored
+                .as_ref()
+                .is_some_and(|stored| stored.count == version)
+        {
             return Ok(version);
         }
         let (found, expected) = (
@@ -48,21 +57,27 @@ impl Chain {
         if found != expected {
             return Err(AnchoringError::OtherNetwork { found, expected });
         }
-        let journal = self.journal_state().await?;
-        let count = match &journal {
-            Some(journal) => {
-                self.check_journal(journal, &log)?;
-                journal.entries.count()
+        let (current, anchored) = stored.map_or_else(
+            || (Anchor::journal_name(service.cluster()), LeafCount::new(0)),
+            |stored| (stored.journal, stored.count),
+        );
+        let (name, journal) = match self.read_journal(&current, &log).await {
+            Err(AnchoringError::OtherHistory { .. }) if log.is_restored()? => {
+                self.find_fork(&current, anchored, &log).await?
             }
-            None => LeafCount::new(0),
+            journal => (current.clone(), journal?),
         };
+        let count = journal
+            .as_ref()
+            .map(|journal| journal.entries.count())
+            .unwrap_or_default();
         if let Some(entries) = log.extension(count)? {
             let extend = Action::Extend {
-                journal: self.journal.clone(),
+                journal: name.clone(),
                 entries,
             };
             let open = Action::OpenJournal {
-                journal: self.journal.clone(),
+                journal: name.clone(),
                 writers: Writers::Keeper(self.keeper()),
             };
             let actions = match journal {
@@ -70,14 +85,58 @@ impl Chain {
                 None if self.owner() == self.keeper() => vec![open, extend],
                 None => {
                     return Err(AnchoringError::NoJournal {
-                        journal: self.journal.clone(),
+                        journal: name,
                         keeper: self.keeper(),
                     });
                 }
             };
             self.send(actions).await?;
         }
-        self.store_anchor(service, &log).await
+        let count = self.store_anchor(service, &name, &log).await?;
+        if name != current {
+            warn!(journal = %name, "the restored database lacks records of the journal {current}, and continues in a fork after {anchored} records");
+        }
+        Ok(count)
+    }
+
+    /// Returns a journal whose records the database has, if it exists.
+    async fn read_journal(
+        &self,
+        name: &Name,
+        log: &PartitionSnapshot,
+    ) -> Result<Option<JournalState>, AnchoringError> {
+        let journal = self.journal_state(name).await?;
+        if let Some(journal) = &journal {
+            self.check_journal(name, journal, log)?;
+        }
+        Ok(journal)
+    }
+
+    /// Returns the first fork of a journal that is free, or has the records of this database.
+    async fn find_fork(
+        &self,
+        parent: &Name,
+        records: LeafCount,
+        log: &PartitionSnapshot,
+    ) -> Result<(Name, Option<JournalState>), AnchoringError> {
+        for attempt in 0..FORK_COUNT_MAX {
+            // Nobody else can predict the name, and open it first.
+            let hash = blake3::keyed_hash(
+                &self.settings.keeper.to_seed(),
+                format!("fork {attempt} of {parent} after {records}").as_bytes(),
+            );
+            let tag = u16::from_le_bytes([hash.as_bytes()[0], hash.as_bytes()[1]]);
+            let Some(name) = Anchor::fork_name(parent, records, tag) else {
+                break;
+            };
+            match self.read_journal(&name, log).await {
+                Err(AnchoringError::OtherHistory { .. } | AnchoringError::ForeignOwner { .. }) => {}
+                journal => return Ok((name, journal?)),
+            }
+        }
+        Err(AnchoringError::Failed(format!(
+            "no name is left for a fork of the journal '{parent}'"
+        )))
     }
 
     fn keeper(&self) -> Address {
@@ -89,36 +148,39 @@ impl Chain {
     }
 
     /// Returns the journal as the node knows it. A false answer makes the transaction fail.
-    async fn journal_state(&self) -> Result<Option<JournalState>, AnchoringError> {
-        let view = self.client.state(self.journal_key(), None).await?;
+    async fn journal_state(&self, name: &Name) -> Result<Option<JournalState>, AnchoringError> {
+        let view = self
+            .client
+            .state(
+                StateKey::Journal {
+                    journal: name.clone(),
+                },
+                None,
+            )
+            .await?;
         let state = view.value.as_deref().map(JournalState::decode);
         let state = state.transpose();
         state
             .map_err(|error| AnchoringError::Node(format!("invalid state of the journal: {error}")))
     }
 
-    fn journal_key(&self) -> StateKey {
-        StateKey::Journal {
-            journal: self.journal.clone(),
-        }
-    }
-
     fn check_journal(
         &self,
+        name: &Name,
         journal: &JournalState,
         log: &PartitionSnapshot,
     ) -> Result<(), AnchoringError> {
         // The owner could name another keeper, who adds records that the database does not have.
         if journal.owner != self.owner() {
             return Err(AnchoringError::ForeignOwner {
-                journal: self.journal.clone(),
+                journal: name.clone(),
                 expected: self.owner(),
                 found: journal.owner,
             });
         }
         if journal.writers != Writers::Keeper(self.keeper()) {
             return Err(AnchoringError::ForeignJournal {
-                journal: self.journal.clone(),
+                journal: name.clone(),
                 keeper: self.keeper(),
             });
         }
@@ -127,7 +189,7 @@ impl Chain {
             return Ok(());
         }
         Err(AnchoringError::OtherHistory {
-            journal: self.journal.clone(),
+            journal: name.clone(),
             anchored: count,
         })
     }
@@ -188,11 +250,14 @@ impl Chain {
     async fn store_anchor(
         &self,
         service: &AnchorService,
+        journal: &Name,
         log: &PartitionSnapshot,
     ) -> Result<LeafCount, AnchoringError> {
-        let (genesis, journal) = (&self.settings.genesis, &self.journal);
+        let genesis = &self.settings.genesis;
         for _ in 0..PROOF_COUNT_MAX {
-            let key = self.journal_key();
+            let key = StateKey::Journal {
+                journal: journal.clone(),
+            };
             let proof = self.client.prove(Subject::State { key }).await?.0;
             let anchor = Anchor::verify(&proof, &genesis.trust_root());
             match anchor {

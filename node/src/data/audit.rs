@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
 use pyralog_genesis::{Genesis, format_time};
-use pyralog_primitives::action::Name;
 use pyralog_primitives::{Address, Height, LeafCount, TimestampMs};
 use pyralog_pyramid::{AuditReport, PartitionId, PartitionSnapshot};
 use pyralog_records::{Anchor, ColumnValues, push_value};
@@ -79,6 +78,16 @@ struct AuditView {
     problems: Vec<String>,
     late_anchors: Vec<LateView>,
     erasures: Vec<ErasureView>,
+    forks: Vec<ForkView>,
+}
+
+/// Restore behind the last anchor.
+#[derive(Serialize)]
+struct ForkView {
+    journal: String,
+    parent: String,
+    records: LeafCount,
+    anchored_at: TimestampMs,
 }
 
 #[derive(Serialize)]
@@ -122,7 +131,19 @@ fn audit(
         Some(journal) => journal.clone(),
         None => Anchor::journal_name(pyramid.cluster().get()),
     };
-    let anchors = stored_anchors(&log, genesis, &journal, &mut problems)?;
+    let anchors = stored_anchors(&log, genesis, pyramid.cluster().get(), &mut problems)?;
+    let forks = find_forks(&anchors, pyramid.cluster().get(), &mut problems);
+    // Whoever has the key of the keeper can start a fork with any history, so the auditor must name it.
+    let journal = match anchors.last().filter(|last| last.journal != journal) {
+        Some(last) => {
+            problems.push(match last.fork() {
+Some(fork) if args.journal.is_none() => format!("the database was restored, and its journal forks {fork}: later records of the old one may be lost or replaced; to accept that, pass --journal {}", last.journal),
+_ => format!("the last anchor is in the journal {}, not in {journal}", last.journal),
+});
+            last.journal.clone()
+        }
+        None => journal,
+    };
     if let Some(node) = node {
         let latest = request_anchor(&journal, genesis, node);
         let latest = latest.map_err(|error| match error {
@@ -158,7 +179,10 @@ fn audit(
     });
     let report = report?.remove(&PARTITION).unwrap_or_default();
     problems.extend(report.problems.iter().map(ToString::to_string));
-    let view = AuditView::new(&report, &checked, problems);
+    let view = AuditView {
+        forks,
+        ..AuditView::new(&report, &checked, problems)
+    };
     console.print(&view.text(), &view)?;
     if view.passed {
         return Ok(Exit::Ok);
@@ -194,11 +218,53 @@ fn compare(
     Ok((root != latest.root).then_some(problem))
 }
 
-/// Returns the anchors of a database in a journal, verified with the genesis document.
+/// Returns the forks of the journal, and checks that each continues from the anchor before it.
+fn find_forks(anchors: &[Anchor], cluster: Hash, problems: &mut Vec<String>) -> Vec<ForkView> {
+    let (mut journal, mut count, mut forks) = (
+        &Anchor::journal_name(cluster),
+        LeafCount::new(0),
+        Vec::new(),
+    );
+    let mut owner = None;
+    for anchor in anchors {
+        // Any account can open a journal with the name of a fork.
+        if let Some(owner) = owner
+            .replace(anchor.owner)
+            .filter(|owner| *owner != anchor.owner)
+        {
+            problems.push(format!(
+                "the journal {} belongs to {}, but {journal} to {owner}",
+                anchor.journal, anchor.owner
+            ));
+        }
+        if anchor.journal != *journal {
+            if anchor
+                .fork()
+                .is_some_and(|fork| fork.has_parent(journal) && fork.records == count)
+            {
+                forks.push(ForkView {
+                    journal: anchor.journal.to_string(),
+                    parent: journal.to_string(),
+                    records: count,
+                    anchored_at: anchor.time,
+                });
+            } else {
+                problems.push(format!(
+                    "the journal {} does not continue the first {count} records of {journal}",
+                    anchor.journal
+                ));
+            }
+        }
+        (journal, count) = (&anchor.journal, anchor.count);
+    }
+    forks
+}
+
+/// Returns the anchors of a database, verified with the genesis document.
 fn stored_anchors(
     log: &PartitionSnapshot,
     genesis: &Genesis,
-    journal: &Name,
+    cluster: Hash,
     problems: &mut Vec<String>,
 ) -> Result<Vec<Anchor>, DataError> {
     let mut verified = Vec::new();
@@ -212,10 +278,9 @@ fn stored_anchors(
         next = LeafCount::new(last.count.get() + 1);
         for (stored, proof) in &anchors {
             match Anchor::verify(proof, &genesis.trust_root()) {
-                Ok(anchor) if anchor.journal == *journal => verified.push(anchor),
+                Ok(anchor) if anchor.belongs_to(cluster) => verified.push(anchor),
                 Ok(anchor) => problems.push(format!(
-                    "the anchor of the first {} records is in the journal {}, not in {journal}",
-                    stored.count, anchor.journal
+                    "the anchor of the first {} records is in the journal {}, which is not that of this database", stored.count, anchor.journal
                 )),
                 Err(error) => problems.push(format!(
                     "the anchor of the first {} records is invalid: {error}",
@@ -313,6 +378,7 @@ impl AuditView {
             problems,
             late_anchors: late.collect(),
             erasures: erasures.collect(),
+            forks: Vec::new(),
         }
     }
 
@@ -371,6 +437,20 @@ impl AuditView {
             };
             let rows = erasure.rows;
             writeln!(text, "erased: {content}{rows} row(s) at {time} by {role}").expect(STRING);
+        }
+        for ForkView {
+            journal,
+            parent,
+            records,
+            anchored_at,
+        } in &self.forks
+        {
+            writeln!(
+                text,
+                "fork: {journal} continues {parent} after {records} records, since {}",
+                format_time(*anchored_at)
+            )
+            .expect(STRING);
         }
         for late in &self.late_anchors {
             let (oldest, anchored) = (format_time(late.oldest), format_time(late.anchored_at));

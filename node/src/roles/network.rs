@@ -1,7 +1,6 @@
 //! Role `network`: the chain, its peers, and RPC.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -9,9 +8,8 @@ use pyralog_abci::{ExternalApp, LedgerApp};
 use pyralog_chain::mempool::Limits;
 use pyralog_config::Settings;
 use pyralog_core::chain::{
-    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, ConsensusData, Feed,
-    GuardedKey, Miner, NodeSigner, SnapshotWriter, ValidatorKey, open_consensus_data,
-    proposal_delay, verifier_timeout,
+    AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, Duties, Feed, Miner,
+    NodeSigner, SnapshotWriter, ValidatorKey, proposal_delay, verifier_timeout,
 };
 use pyralog_core::pool::{self, Pool, PoolHandle};
 use pyralog_core::sync_status::SyncStatus;
@@ -19,10 +17,9 @@ use pyralog_core::threads::{JoinOnDrop, NamedThread, spawn};
 use pyralog_core::traces::TransactionTraces;
 use pyralog_core::tx_gossip;
 use pyralog_driver::AnyEngine;
-use pyralog_failover::ConsensusDisks;
 use pyralog_kv::Options;
 use pyralog_p2p::Channel;
-use pyralog_primitives::{Round, SecretKey, VotingPower};
+use pyralog_primitives::{Round, VotingPower};
 use pyralog_rpc::health::Health;
 use pyralog_rpc::{AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget, WebConsole};
 use pyralog_rpc::{PuzzleGate, QueryService};
@@ -39,6 +36,7 @@ use tokio::sync::watch;
 
 use crate::abci::{self, CometBft};
 use crate::chain_tables::{ChainTables, Sources};
+use crate::cluster::Member;
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
 use crate::home::Home;
@@ -47,6 +45,7 @@ use crate::listener::{Purpose, bind};
 use crate::node::{NodeSetup, Tasks, Telemetry};
 use crate::peers;
 use crate::shared_chain::NodeChain;
+use crate::validator::{Validator, guard_home};
 
 /// Inputs of the role.
 pub(crate) struct NetworkSetup<'a> {
@@ -67,8 +66,8 @@ pub(crate) enum ConsensusMode {
 pub(crate) struct Signing {
     /// `None` for a full node.
     pub(crate) key: Option<ValidatorKey>,
-    /// Replicated files of a validator on several machines.
-    pub(crate) disks: Option<ConsensusDisks>,
+    /// Set if the node takes turns with the other members of its cluster.
+    pub(crate) member: Option<Member>,
 }
 
 /// Chain that is open and connected to its peers, but neither executes blocks nor serves clients yet.
@@ -118,6 +117,12 @@ impl<'a> OpenNetwork<'a> {
         threads: &mut JoinOnDrop,
     ) -> Result<Self, NodeError> {
         let (spec, home, settings) = (&setup.spec, node.home, &node.settings);
+        if let Some(groups) = node.member.and_then(|member| member.network.as_ref()) {
+            groups
+                .machine()
+                .prepare_store()
+                .map_err(NodeError::io("replace", &home.store()))?;
+        }
         let replica = open(spec, home, settings, node.files)?;
         check_schedule(spec, &replica.ledger.rules().config.consensus)?;
         let app = abci::connect_app(&settings.consensus, &spec.genesis, &replica, home).await?;
@@ -149,6 +154,7 @@ impl<'a> OpenNetwork<'a> {
                 .clone()
                 .map(|tracer| Arc::new(TransactionTraces::new(tracer))),
             is_disk_low: Arc::default(),
+            is_standby: Arc::default(),
             syncing: Arc::default(),
             clock: Clock::start(),
             stop: tasks.stop.subscribe(),
@@ -318,6 +324,7 @@ impl<'a> OpenNetwork<'a> {
             index_events: settings.store.index_events,
             subscriptions: SubscriptionBudget::new(&settings.rpc),
             is_disk_low: shared.is_disk_low,
+            is_standby: shared.is_standby,
             syncing: Arc::clone(&shared.syncing),
             peers: peers.clone(),
             miner: shared.miner,
@@ -364,6 +371,7 @@ fn channels(swarm: &Swarm) -> Channels<SwarmChannel> {
 }
 
 /// Handles that several components share.
+#[derive(Clone)]
 struct SharedHandles {
     store: Arc<Store>,
     feed: Arc<Feed>,
@@ -372,6 +380,7 @@ struct SharedHandles {
     metrics: Arc<Metrics>,
     traces: Option<Arc<TransactionTraces>>,
     is_disk_low: Arc<AtomicBool>,
+    is_standby: Arc<AtomicBool>,
     syncing: Arc<SyncStatus>,
     clock: Clock,
     stop: watch::Receiver<bool>,
@@ -383,43 +392,47 @@ impl SharedHandles {
         &self,
         node: &NodeSetup<'_>,
         network: &ChainSpec,
-        Signing { key, disks }: Signing,
+        Signing { key, member }: Signing,
         ChainInputs { replica, app }: ChainInputs,
         channels: Option<Channels<SwarmChannel>>,
     ) -> Result<Vec<NamedThread>, NodeError> {
-        let (home, settings, key) = (node.home, &node.settings, key.as_ref());
-        let is_takeover = disks.is_some();
-        let memory = open_consensus(network, home, key.and_then(ValidatorKey::local), disks)?;
-        let remote = key.map(ValidatorKey::connect).transpose()?.flatten();
-        let guarded = memory
-            .signer
-            .map(|signer| GuardedKey::Local(Box::new(signer)));
-        let guarded = guarded.or(remote.map(|client| GuardedKey::Remote(Box::new(client))));
-        let signer = guarded.zip(key).map(|(guarded, key)| NodeSigner {
-            key: guarded,
-            public_key: key.public_key(),
-            genesis: network.genesis.hash(),
-            check_height: settings.consensus.double_sign_check_height,
-            store: Arc::clone(&self.store),
-            feed: Arc::clone(&self.feed),
-            metrics: Arc::clone(&self.metrics),
-            stop: self.stop.clone(),
-        });
-        let own = key.map(|key| key.public_key().address());
+        let (home, settings, genesis) = (node.home, &node.settings, network.genesis.hash());
+        let own = key.as_ref().map(|key| key.public_key().address());
+        let (shared, check_height) = (self.clone(), settings.consensus.double_sign_check_height);
+        let (store, feed, metrics, stop) = (shared.store, shared.feed, shared.metrics, shared.stop);
+        let validator = Validator {
+            key,
+            genesis,
+            is_development: network.genesis.is_development(),
+            logs: home.consensus(),
+            guards: guard_home(network, home).to_owned(),
+            signer: Box::new(move |guarded, key| NodeSigner {
+                key: guarded,
+                public_key: key.public_key(),
+                genesis,
+                check_height,
+                store: Arc::clone(&store),
+                feed: Arc::clone(&feed),
+                metrics: Arc::clone(&metrics),
+                stop: stop.clone(),
+            }),
+        };
         let keep = settings.store.keep_blocks;
         let consensus = replica.ledger.rules().config.consensus.current;
+        let duties = match member.and_then(|member| Some((member.network.clone()?, member))) {
+            Some((groups, member)) => validator.in_turn(member, groups),
+            None => Duties::Alone(validator.open_local(&consensus)?),
+        };
         let parts = ChainComponents {
             settings: driver_settings(network, channels.is_some()),
             replica,
             app,
-            engine: AnyEngine::of(&consensus, own),
+            duties,
+            is_standby: Arc::clone(&self.is_standby),
             engine_switch: |engine, consensus, own| *engine = AnyEngine::of(consensus, own),
             miner: self.miner.clone(),
-            signer,
-            logs: memory.logs,
             network: channels,
             proposer: own,
-            is_takeover,
             skipped_upgrade: network.skipped_upgrade,
             proposal_delay: proposal_delay(&consensus),
             verifier_timeout: verifier_timeout(&consensus),
@@ -526,41 +539,5 @@ fn driver_settings(network: &ChainSpec, has_peers: bool) -> pyralog_driver::Sett
         is_miner: network.mining.is_some(),
         discarded_rounds: network.discarded_rounds,
         fallback_checkpoint: network.fallback_checkpoint,
-    }
-}
-
-/// Opens the consensus data. In development the signing guard is in the chain's
-/// directory: deleting that directory resets both, and the key is public anyway.
-fn open_consensus(
-    network: &ChainSpec,
-    home: &Home,
-    key: Option<&SecretKey>,
-    disks: Option<ConsensusDisks>,
-) -> Result<ConsensusData, NodeError> {
-    let genesis = &network.genesis;
-    let guards = guard_home(network, home);
-    let is_replicated = disks.is_some();
-    let key = key.map(|key| SecretKey::from_seed(&key.to_seed()));
-    let memory = open_consensus_data(&home.consensus(), guards, genesis.hash(), key, disks)?;
-    if memory.has_new_guard && is_replicated {
-        tracing::warn!(
-            "new signing guard created for the cluster; if this key has validated before, stop all members at \
-             once, import its signing history on each machine, and create a new cluster"
-        );
-    } else if memory.has_new_guard && !genesis.is_development() {
-        tracing::warn!(
-            "new signing guard created; if this key has validated before, on another machine or \
-             with another home directory, stop the node at once and import its signing history"
-        );
-    }
-    Ok(memory)
-}
-
-/// Returns the directory that contains the signing guards.
-pub(crate) fn guard_home<'h>(network: &ChainSpec, home: &'h Home) -> &'h Path {
-    if network.genesis.is_development() {
-        &home.data
-    } else {
-        &home.directory
     }
 }

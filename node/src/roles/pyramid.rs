@@ -3,14 +3,13 @@
 //! It has its own memory and threads, so that queries do not delay the chain. With the role `network`, the data of
 //! the chain are [tables](crate::chain_tables) in it, and clients can connect to shared databases.
 
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use pyralog_config::DatabaseAuth;
 use pyralog_kv::Options;
-use pyralog_members::{JoinRole, MemberDir};
 use pyralog_pgwire::Limits;
 use pyralog_rpc::sql_metrics::{DatabaseObserver, update_usage};
 use pyralog_server::{
@@ -22,9 +21,9 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tracing::{info, warn};
 
-use super::{RoleError, read_invitation};
+use super::RoleError;
 use crate::error::NodeError;
-use crate::home::{OBELISK, STANDALONE};
+use crate::home::STANDALONE;
 use crate::listener::{Purpose, bind};
 use crate::node::{NodeSetup, Tasks, Telemetry};
 
@@ -57,35 +56,22 @@ pub(crate) struct OpenPyramid {
     server: Server,
     runtime: Handle,
     pub(crate) address: SocketAddr,
-    /// Number in the cluster; `None` if the node has the only copy.
-    pub(crate) member: Option<u16>,
 }
 
 impl OpenPyramid {
-    /// Opens the database, or creates it, or joins a cluster.
+    /// Opens the database, or creates it.
     pub(crate) async fn open(
         setup: &NodeSetup<'_>,
         telemetry: &Telemetry,
         mut services: ServerServices,
     ) -> Result<Self, NodeError> {
         let settings = &setup.settings.database;
-        let mut member = MemberDir::find(&setup.home.data).map_err(RoleError::Dir)?;
-        match &mut member {
-            Some(member) => member.peer_listen = setup.settings.cluster.listen,
-            None if setup.settings.cluster.listen.is_some() => {
-                return Err(NodeError::setting("cluster.listen")(
-                    "the node is not a member of a cluster; remove the setting",
-                ));
-            }
-            None => {}
-        }
-        if member.is_some() && setup.args.failover.is_some() {
-            return Err(NodeError::Usage("a member of a database cluster cannot run with --failover, which restarts it at each takeover; use two processes".to_owned()));
-        }
+        let member = setup.member.map(|member| Arc::clone(&member.raft));
         let (listen, tries_next_ports) = match &member {
-            Some(member) if !setup.is_explicit("database.listen") => {
-                (member.client_address().map_err(RoleError::Dir)?, false)
-            }
+            Some(member) if !setup.is_explicit("database.listen") => (
+                member.dir().client_address().map_err(RoleError::Dir)?,
+                false,
+            ),
             _ => (settings.listen, setup.may_move("database.listen")),
         };
         let access = access(setup, listen)?;
@@ -99,14 +85,7 @@ impl OpenPyramid {
             .log_min_duration_statement
             .0
             .map(|min| Duration::from_millis(min.get()));
-        let number = member.as_ref().map(|member| member.number);
-        if let Some(member) = &member {
-            info!(
-                "starting member {} with peer address {}",
-                member.number,
-                member.member().peer_address
-            );
-        } else if !setup.home.data.join(ROWS).exists() {
+        if member.is_none() && !setup.home.data.join(ROWS).exists() {
             info!("creating a new database in {}", setup.home.data.display());
             let standalone = setup.home.directory.join(STANDALONE);
             if standalone.join(ROWS).exists() {
@@ -137,7 +116,6 @@ impl OpenPyramid {
             server,
             runtime,
             address,
-            member: number,
         })
     }
 
@@ -165,7 +143,7 @@ impl OpenPyramid {
 }
 
 /// Checks the passwords and the certificate for clients at an address.
-fn access(setup: &NodeSetup<'_>, address: SocketAddr) -> Result<Access, NodeError> {
+pub(crate) fn access(setup: &NodeSetup<'_>, address: SocketAddr) -> Result<Access, NodeError> {
     let settings = &setup.settings.database;
     let options = AccessOptions {
         address,
@@ -181,64 +159,4 @@ fn access(setup: &NodeSetup<'_>, address: SocketAddr) -> Result<Access, NodeErro
         allows_plaintext: settings.allow_plaintext,
     };
     Ok(Access::new(options).map_err(ServerError::Access)?)
-}
-
-/// Joins the cluster that the command line names, unless the node is a member already.
-pub(crate) async fn join(setup: &NodeSetup<'_>) -> Result<(), NodeError> {
-    let usage = || {
-        let message = "joining needs --member with two addresses of this machine, one for clients and one for peers, such as \
-                       10.0.0.2:5432,10.0.0.2:9092";
-        NodeError::Usage(message.to_owned())
-    };
-    let (dir, advertised) = (&setup.home.data, setup.args.member.as_ref());
-    if let Some(found) = MemberDir::find(dir).map_err(RoleError::Dir)? {
-        let joined = found.member();
-        if advertised.is_some_and(|own| {
-            own.client != joined.client_address || own.peer != joined.peer_address
-        }) {
-            return Err(RoleError::OtherAddresses(Box::new(joined.clone())).into());
-        }
-        return Ok(());
-    }
-    let Some((address, token)) = read_invitation(setup.args)? else {
-        if MemberDir::is_joining(dir) {
-            return Err(RoleError::NotJoined {
-                dir: dir.clone(),
-                role: JoinRole::Pyramid,
-            }
-            .into());
-        }
-        return Ok(());
-    };
-    if dir.join(ROWS).exists() {
-        return Err(RoleError::HasDatabase(dir.clone()).into());
-    }
-    if setup.settings.node.roles.obelisk && !dir.join(OBELISK).exists() {
-        return Err(NodeError::Usage("a token admits one role; join with --role pyramid, then restart with both roles and a token for obelisk".to_owned()));
-    }
-    let advertised = advertised.ok_or_else(usage)?;
-    // A member that cannot start would stay in the cluster as a learner.
-    let resolve = |address: &str| address.to_socket_addrs().ok()?.next();
-    let client = setup
-        .is_explicit("database.listen")
-        .then_some(setup.settings.database.listen);
-    let client = client
-        .or_else(|| resolve(&advertised.client))
-        .ok_or_else(usage)?;
-    let peer = setup
-        .settings
-        .cluster
-        .listen
-        .or_else(|| resolve(&advertised.peer))
-        .ok_or_else(usage)?;
-    access(setup, client)?;
-    drop((
-        bind(client, Purpose::DATABASE, false)?,
-        bind(peer, Purpose::MEMBERS, false)?,
-    ));
-    info!(address, "joining the cluster");
-    Ok(token
-        .join_pyramid(address, dir, advertised.clone())
-        .await
-        .map_err(RoleError::Join)?)
 }

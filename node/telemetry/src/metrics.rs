@@ -15,6 +15,7 @@
 
 mod blocksync;
 mod chain;
+mod cluster;
 mod consensus;
 mod database;
 mod labels;
@@ -35,6 +36,7 @@ use prometheus_client::registry::{Metric, Registry};
 
 pub use self::blocksync::BlocksyncMetrics;
 pub use self::chain::ChainMetrics;
+pub use self::cluster::ClusterMetrics;
 pub use self::consensus::ConsensusMetrics;
 pub use self::database::DatabaseMetrics;
 pub use self::mempool::MempoolMetrics;
@@ -76,6 +78,8 @@ pub struct Metrics {
     pub database: DatabaseMetrics,
     /// Block sync metrics.
     pub blocksync: BlocksyncMetrics,
+    /// Metrics of the Raft groups.
+    pub cluster: ClusterMetrics,
     /// Peer metrics.
     pub p2p: P2pMetrics,
     registry: Registry,
@@ -105,6 +109,7 @@ impl Metrics {
             database: DatabaseMetrics::register(&mut registry),
             blocksync: BlocksyncMetrics::register(&mut registry),
             p2p: P2pMetrics::register(&mut registry),
+            cluster: ClusterMetrics::register(&mut registry),
             registry,
         }
     }

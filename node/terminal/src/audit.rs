@@ -8,7 +8,7 @@ use pyralog_primitives::action::Name;
 /// Options of the audit of a directory.
 #[derive(Debug, clap::Args)]
 pub struct AuditArgs {
-    /// Journal of the database on the chain [default: the one that belongs to its id]
+    /// Journal of the database on the chain [default: its first one]; name a later one to accept a restore
     #[arg(long, value_name = "NAME")]
     pub journal: Option<Name>,
     /// Do not contact a node: use only the anchors in the directory

@@ -15,4 +15,7 @@ volumeMounts:
   - { name: data, mountPath: /var/lib/pyralog }
   - { name: genesis, mountPath: /etc/pyralog, readOnly: true }
   - { name: tmp, mountPath: /tmp }
+  {{- if .Values.cluster.secret }}
+  - { name: secrets, mountPath: /run/secrets/pyralog, readOnly: true }
+  {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-# RPC of the nodes that are ready, for clients in the cluster.
+# The nodes that are ready, for clients in Kubernetes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,8 +8,11 @@ spec:
   selector: {{- include "pyralog.selector" . | nindent 4 }}
   ports:
     - { name: rpc, port: 26657, targetPort: rpc }
+    {{- if .Values.cluster.secret }}
+    - { name: sql, port: 25432, targetPort: sql }
+    {{- end }}
 ---
-# A DNS name for each pod.
+# A DNS name for each pod. Members need them to become ready.
 apiVersion: v1
 kind: Service
 metadata:

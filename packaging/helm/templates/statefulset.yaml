@@ -1,3 +1,6 @@
+{{- if and .Values.cluster.secret .Values.snapshot.node }}
+{{- fail "the members of a cluster cannot start from a snapshot; remove snapshot.node" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -5,7 +8,14 @@ metadata:
   labels: {{- include "pyralog.selector" . | nindent 4 }}
 spec:
   serviceName: {{ .Release.Name }}-headless
-  replicas: {{ .Values.replicas }}
+  replicas: {{ kindIs "invalid" .Values.replicas | ternary (empty .Values.cluster.secret | ternary 1 3) .Values.replicas }}
+  {{- if .Values.cluster.secret }}
+  # The pods have the numbers of the first members.
+  ordinals: { start: 1 }
+  # A member that has restarted gets time to catch up, before the next one stops.
+  minReadySeconds: 30
+  {{- end }}
+  # No member is ready until a majority runs.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "pyralog.selector" . | nindent 6 }}
@@ -29,6 +39,14 @@ spec:
         # Otherwise each start makes the key files readable by the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      {{- if .Values.cluster.secret }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "pyralog.selector" . | nindent 18 }}
+      {{- end }}
       {{- if .Values.snapshot.node }}
       initContainers:
         - name: restore
@@ -39,6 +57,11 @@ spec:
       containers:
         - name: node
           {{- include "pyralog.container" . | nindent 10 }}
+          {{- if .Values.cluster.secret }}
+          env:
+            - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+          command: [sh, /etc/pyralog/member.sh, "$(POD).{{ .Release.Name }}-headless"]
+          {{- end }}
           args:
             - --genesis=/etc/pyralog/genesis.toml
             {{- range $key, $value := .Values.settings }}
@@ -49,6 +72,10 @@ spec:
             - { name: p2p, containerPort: 26656 }
             - { name: rpc, containerPort: 26657 }
             - { name: metrics, containerPort: 26660 }
+            {{- if .Values.cluster.secret }}
+            - { name: sql, containerPort: 25432 }
+            - { name: members, containerPort: 26659 }
+            {{- end }}
           # A large state takes minutes to load.
           startupProbe: { httpGet: { path: /livez, port: metrics }, periodSeconds: 5, failureThreshold: 360 }
           livenessProbe: { httpGet: { path: /livez, port: metrics }, timeoutSeconds: 10, failureThreshold: 6 }
@@ -56,6 +83,9 @@ spec:
       volumes:
         - { name: genesis, configMap: { name: {{ .Release.Name }}-genesis } }
         - { name: tmp, emptyDir: {} }
+        {{- with .Values.cluster.secret }}
+        - { name: secrets, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
+        {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

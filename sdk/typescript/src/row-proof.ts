@@ -109,11 +109,14 @@ export function verifyRowProof(proof: RowProof, trust: TrustAnchor): ProvedRow {
   const schemas = new Map(hashes.map((id, index) => [id, proof.schemas[index]]));
   check(isAscending(anchors.map(({ count }) => count)), "the anchors are out of order");
   check(isAscending(hashes) && proof.schemas.every(isValidSchema), "a schema is invalid or out of order");
-  const journals = [
-    ...anchors.map(({ journal }) => journal),
+  const journals = anchors.map(({ journal }) => journal);
+  const first = [
+    // A journal that continues another one after a restore has its tag, that of the old one, and the fork point.
+    ...journals.map((journal) => journal.replace(/\.[0-9a-f]{4}\.(0|[0-9a-f]{4})\.(0|[1-9][0-9]*)$/, "")),
     ...proof.schemas.map(({ cluster }) => `database.${cluster.slice(0, 32)}`),
   ];
-  check(new Set(journals).size === 1, "the anchors and schemas are not of one database");
+  const isOne = (names: string[]) => new Set(names).size === 1;
+  check(isOne(journals) && isOne(first), "the anchors and schemas are not of one database");
   checkColumnCount(proof, schemas);
 
   const unused = new Set<object>([...anchors, ...proof.schemas]);

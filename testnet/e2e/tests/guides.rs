@@ -57,6 +57,8 @@ machine() { # NAME NUMBER FILE...
   export PYRALOG_P2P__LISTEN=127.0.255.$number:26656
   export PYRALOG_RPC__LISTEN=127.0.255.$number:26657
   export PYRALOG_METRICS__LISTEN=127.0.255.$number:26660
+  export PYRALOG_DATABASE__LISTEN=127.0.255.$number:25432
+  ((number > 1)) || unset PYRALOG_DATABASE__LISTEN
 }
 "#;
 
@@ -102,7 +104,7 @@ impl Guide {
             if option("own-addresses").is_some() {
                 guide
                     .script
-                    .push_str("unset PYRALOG_{P2P,RPC,METRICS}__LISTEN\n");
+                    .push_str("unset PYRALOG_{P2P,RPC,METRICS,DATABASE}__LISTEN\n");
             }
             let block = rest.strip_prefix("\n```console\n");
             guide.add_console_block(block.expect("a console block follows the mark"));

@@ -20,6 +20,8 @@ use super::{LoadError, MEASURED_MAX};
 /// Balance that each account receives: enough for high fees under load. The development
 /// accounts can fund the maximum number of accounts.
 const FUNDS: Amount = Amount::from_tokens(90);
+/// Most that all accounts get together: nine tenths of what the development accounts have.
+const FUNDS_TOTAL_MAX: Amount = Amount::from_tokens(9_000_000);
 /// Margin in the expiry height of transfers, because another node may be that many blocks
 /// ahead of the queried one.
 const AHEAD_BLOCKS: u64 = 100;
@@ -162,8 +164,10 @@ async fn send_funds(
         let nonce = client.next_nonce(key.public_key().address()).await?;
         rich.push(Account::new(key, nonce));
     }
+    let amount = FUNDS.min(Amount::new(
+        FUNDS_TOTAL_MAX.get() / poor.len().max(1) as u128,
+    ));
     for (number, together) in poor.chunks(ACTION_COUNT_MAX).enumerate() {
-        let amount = FUNDS;
         let transfer = |to: &Address| Action::Transfer { to: *to, amount };
         let payer = number % rich.len();
         rich[payer].sign(together.iter().map(transfer).collect(), terms);

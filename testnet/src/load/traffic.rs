@@ -13,7 +13,7 @@ use std::process::Command;
 pub(super) type BytesByConnection = BTreeMap<(String, String), u64>;
 
 /// Returns all connection ends between nodes that listen on these addresses; `None`
-/// without `ss`.
+/// without `ss`, or if they are in other network namespaces.
 pub(super) async fn read_received_bytes(listening: &[SocketAddr]) -> Option<BytesByConnection> {
     if listening.len() < 2 {
         return None;
@@ -29,7 +29,7 @@ pub(super) async fn read_received_bytes(listening: &[SocketAddr]) -> Option<Byte
     }
     let text = String::from_utf8(output.stdout).ok()?;
     let listening: Vec<String> = listening.iter().map(SocketAddr::to_string).collect();
-    Some(parse(&text, &listening))
+    Some(parse(&text, &listening)).filter(|ends| !ends.is_empty())
 }
 
 /// Returns the bytes received between two measurements; `None` if a connection closed in

@@ -1,4 +1,4 @@
-//! Addresses of nodes: `127.0.X.Y`, with one X per network and one Y per node.
+//! Addresses of nodes: `127.0.X.Y`, or `10.201.X.Y` in network namespaces, with one X per network and one Y per node.
 //!
 //! All of 127.0.0.0/8 is this machine. So each node has its own address with the default
 //! ports, as on separate machines. X is derived from the name of the network, so that a
@@ -23,20 +23,23 @@ pub(crate) const RPC_PORT: u16 = 26657;
 pub(crate) const METRICS_PORT: u16 = 26660;
 /// Port for SQL, if the database is enabled.
 pub(crate) const SQL_PORT: u16 = 25432;
-/// Port at which the machines of a zone reach each other.
-pub(crate) const ZONE_PORT: u16 = 26659;
+/// Port at which the members of a cluster reach each other.
+pub(crate) const MEMBER_PORT: u16 = 26659;
 /// Port for the web console, if it is enabled.
 pub(crate) const CONSOLE_PORT: u16 = 1317;
 /// Port on which a node listens for peers behind a proxy, which has the usual port.
 pub(crate) const PROXIED_PORT: u16 = 26655;
-const PORTS: [u16; 7] = [
+/// Port on which a member of a network listens for other members behind a proxy.
+pub(crate) const PROXIED_MEMBER_PORT: u16 = 26658;
+const PORTS: [u16; 8] = [
     P2P_PORT,
     RPC_PORT,
     METRICS_PORT,
     SQL_PORT,
-    ZONE_PORT,
+    MEMBER_PORT,
     CONSOLE_PORT,
     PROXIED_PORT,
+    PROXIED_MEMBER_PORT,
 ];
 /// Number of possible subnets. 0 is excluded, because 127.0.0.1 is the default address of
 /// other programs.
@@ -48,6 +51,9 @@ const SUBNET_CONTEXT: &str = "pyralog 2026-11-30 testnet subnet v1";
 pub(crate) struct Subnet(u8);
 
 impl Subnet {
+    /// Subnet that no network gets.
+    pub(crate) const RESERVED: Self = Self(0);
+
     /// Returns the subnet of an address.
     pub(crate) fn of(ip: Ipv4Addr) -> Self {
         Self(ip.octets()[2])
@@ -56,6 +62,16 @@ impl Subnet {
     /// Returns the address of the node at this index, counted from 0.
     pub(crate) fn address(self, index: u8) -> Ipv4Addr {
         Ipv4Addr::new(127, 0, self.0, index.saturating_add(1))
+    }
+
+    /// Like [`Self::address`], for a node in a network namespace.
+    pub(crate) fn private_address(self, index: u8) -> Ipv4Addr {
+        Ipv4Addr::new(10, 201, self.0, index.saturating_add(1))
+    }
+
+    /// Reports whether a node can have this address.
+    pub(crate) fn is_node_address(ip: Ipv4Addr) -> bool {
+        ip.is_loopback() || ip.octets()[..3] == Self::of(ip).private_address(0).octets()[..3]
     }
 
     /// Returns the first choice for a network, derived from its name.

@@ -287,6 +287,9 @@ impl Net {
         strength: Strength,
         mut told: impl FnMut(&AttackOutcome),
     ) -> Result<AttackReport, NetError> {
+        if self.has_namespaces() {
+            return Err(NetError::AttackInNamespaces(self.name().clone()));
+        }
         let watch = NodeMonitor::start(self)?;
         let targets = Targets::of(&watch, strength);
         let mut report = AttackReport::default();

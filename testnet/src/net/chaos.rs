@@ -3,7 +3,7 @@
 //! ```text
 //! seed ─▶ Plan ─▶ Round ─▶ Nemesis: inject, wait, heal, wait for the recovery ─▶ next round
 //!                              │ signals, files, proxies
-//!         load ─────────▶ System (network, cluster or three sites) ◀── Checker, all the time ─▶ ChaosReport
+//!         load ─────────▶ System (network, participant, cluster, sites) ◀── Checker ─▶ ChaosReport
 //! ```
 //!
 //! Invariants:
@@ -14,15 +14,18 @@
 //! Failure model: an error means that the test could not run. Misbehavior of the system is in the report.
 
 mod checker;
+mod clients;
 mod cluster;
 mod histories;
 mod html;
 mod multisite;
 mod nemesis;
 mod network;
+mod participant;
 mod plan;
 mod report;
 mod servers;
+mod workload;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -37,6 +40,7 @@ use self::cluster::Cluster;
 use self::multisite::Sites;
 use self::nemesis::Nemesis;
 use self::network::Network;
+use self::participant::Participant;
 use self::plan::{FaultModel, Plan};
 use super::process::ProcessId;
 use super::{Attack, CheckReport, NetError, Options};
@@ -44,7 +48,7 @@ use super::{Attack, CheckReport, NetError, Options};
 /// Options of a chaos test.
 #[derive(Clone, Debug)]
 pub struct ChaosOptions {
-    /// Network to create. The other systems use only its name and its program.
+    /// Network to create. A cluster and sites use only its name and its program.
     pub net: Options,
     /// System under test.
     pub system: SystemKind,
@@ -52,6 +56,8 @@ pub struct ChaosOptions {
     pub seed: u64,
     /// Time after which no further round starts.
     pub duration: Duration,
+    /// Number of rounds; if it is set, `duration` does not end the run.
+    pub round_count: Option<usize>,
     /// Never restart the first node, and check that its memory, open files and disk use level off.
     pub is_soak: bool,
 }
@@ -66,11 +72,17 @@ pub enum SystemKind {
         /// Adds pgbench to the load.
         has_pgbench: bool,
     },
+    /// Network in which one participant has three members, under transfers and random transactions.
+    Participant {
+        /// Adds pgbench to the load.
+        has_pgbench: bool,
+    },
     /// Three sites of multi-site replication, which all write.
     Multisite,
 }
 
-/// Name and files of a process under test.
+/// Name and files of a process under test, or of one of its roles.
+#[derive(Clone)]
 struct NodeInfo {
     name: String,
     /// The nodes of a group have the same data at the same position.
@@ -97,9 +109,9 @@ trait System {
         None
     }
 
-    /// Reports whether a node that has exited expects its supervisor to restart it.
-    fn has_exited_for_restart(&self, _node: usize) -> bool {
-        false
+    /// Returns the participant, if all faults are to hit its members.
+    fn participant(&self) -> Option<&Participant> {
+        None
     }
 
     /// Attacks the running nodes as a malicious peer.
@@ -147,6 +159,15 @@ pub async fn run(
             ))
             .await
         }
+        SystemKind::Participant { has_pgbench } => {
+            Box::pin(test(
+                Box::pin(Participant::start(options, &proxies, has_pgbench)).await?,
+                options,
+                &proxies,
+                on_round,
+            ))
+            .await
+        }
         SystemKind::Multisite => {
             Box::pin(test(
                 Sites::start(options, &proxies).await?,
@@ -186,7 +207,7 @@ async fn test(
     let nodes = || 0..names.len();
     let testing = async {
         let rounds = tokio::select! {
-            rounds = nemesis.run(Plan::new(options.seed, model), options.duration, on_round) => rounds?,
+            rounds = nemesis.run(Plan::new(options.seed, model), options, on_round) => rounds?,
             _ = join_all(nodes().map(|node| system.send_load(node, &checker))) => unreachable!("the load never ends"),
         };
         let mut checks = CheckReport::default();
@@ -218,6 +239,7 @@ async fn test(
             match options.system {
                 SystemKind::Network => options.net.consensus.as_str(),
                 SystemKind::Cluster { .. } => "cluster",
+                SystemKind::Participant { .. } => "participant",
                 SystemKind::Multisite => "multisite",
             },
             options.seed

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::Net;
 use super::error::NetError;
 use super::names::NodeName;
+use super::namespaces;
 use super::node_arguments::path_to_text;
 use super::process::{ProcessId, ProcessState};
 
@@ -72,12 +73,13 @@ impl Net {
         self.wait_until_ready(indexes).await
     }
 
-    /// Stops all nodes, and removes the directory unless `keep` is set.
+    /// Stops all nodes, and removes their namespaces. Removes the directory unless `keep` is set.
     pub async fn down(mut self, keep: bool) -> Result<(), NetError> {
         let at_work = self.directory.lock().await?;
         self.reload()?;
         let all: Vec<usize> = (0..self.record.nodes.len()).collect();
         self.stop(&all).await?;
+        namespaces::remove(&self.record.addresses())?;
         if !keep {
             self.directory.remove()?;
         }
@@ -85,7 +87,7 @@ impl Net {
         Ok(())
     }
 
-    /// Kills all recorded processes, and removes the directory unless `keep` is set. For destructors.
+    /// Like [`Self::down`], but kills the recorded processes. For destructors.
     pub(crate) fn kill_all(&self, keep: bool) {
         let processes = self
             .record
@@ -93,8 +95,9 @@ impl Net {
             .iter()
             .filter_map(|node| node.process.as_ref());
         let killed: Vec<_> = processes.map(ProcessId::kill).collect();
-        // Keep the record if a process could not be killed.
-        if !keep && killed.iter().all(Result::is_ok) {
+        let removed = namespaces::remove(&self.record.addresses());
+        // Keep the record while `down` has something to do.
+        if !keep && removed.is_ok() && killed.iter().all(Result::is_ok) {
             let _ = self.directory.remove();
         }
     }

@@ -125,12 +125,9 @@ impl NetDirectory {
         self.0.join(node.to_string())
     }
 
-    /// Returns the directory of the cluster of a zone, given its first node.
-    pub(crate) fn zone(&self, first: NodeName) -> PathBuf {
-        self.0.join(format!(
-            "zone-{}",
-            first.number() / super::options::ZONE_SIZE
-        ))
+    /// Returns the data directory of a node, which is inside its home directory.
+    pub(crate) fn data(&self, net: &NetName, node: NodeName) -> PathBuf {
+        self.home(node).join(net.chain_id().as_str())
     }
 
     pub(crate) fn log(&self, node: NodeName) -> PathBuf {

@@ -133,6 +133,14 @@ pub enum NetError {
         /// Number of nodes that need an address.
         node_count: usize,
     },
+    /// A command of `ip` has failed.
+    #[error(
+        "cannot manage network namespaces with `ip`: {0}; they need iproute2 and root, or use `up --loopback`"
+    )]
+    Namespaces(#[source] io::Error),
+    /// The attacks come from loopback addresses, which cannot reach a namespace.
+    #[error("cannot attack {0}: its nodes are in network namespaces; start it with --loopback")]
+    AttackInNamespaces(NetName),
     /// The node program was not found.
     #[error(
         "cannot find pyralog-node beside this program or in $PATH; build it with \

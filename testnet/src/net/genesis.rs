@@ -3,10 +3,9 @@
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
 use pyralog_genesis::{ConsensusKind, Genesis, GenesisErrors, MembershipKind};
 use pyralog_keys::{AccountIndex, DEVELOPMENT_ACCOUNT_COUNT, development_key};
-use pyralog_primitives::{Amount, SignBytes, TimestampMs};
+use pyralog_primitives::{Address, Amount, SignBytes, TimestampMs};
 
-use super::names::{NetName, NodeName};
-use super::options::{HASH_RATE, signer_of};
+use super::options::{HASH_RATE, Options};
 use super::secrets::validator_key;
 
 /// Initial balance of each development account.
@@ -21,14 +20,22 @@ const LIFETIME_BLOCKS: &str = "\ntransaction_lifetime_blocks_max = 20000\n";
 /// Line of the template that is replaced.
 const LIFETIME_DEFAULT: &str = "\n# transaction_lifetime_blocks_max = 1000\n";
 
-/// Returns the text of the genesis document of a new network, and its parsed content.
+/// Returns the text of the genesis document of a new network, and its parsed content. `keepers` are the accounts that
+/// pay for the anchors of its clusters.
 pub(crate) fn document(
-    net: &NetName,
-    consensus: ConsensusKind,
-    validators: &[NodeName],
+    options: &Options,
+    keepers: &[Address],
     time: TimestampMs,
 ) -> Result<(String, Genesis), GenesisErrors> {
+    let (net, consensus, validators) = (
+        &options.name,
+        options.consensus,
+        options.validator_members(),
+    );
     let chain_id = net.chain_id();
+    let interval = options
+        .empty_block_interval
+        .map(|interval| format!("empty_block_interval = \"{}ms\"\n", interval.get()));
     let kind_line = format!("kind = \"{consensus}\"\n");
     let mut text = new_document(&NewDocument {
         chain_id: chain_id.clone(),
@@ -40,7 +47,7 @@ pub(crate) fn document(
     })
     .replacen(
         &kind_line,
-        &(kind_line.clone() + &timing(consensus, validators.len())),
+        &(kind_line.clone() + &timing(consensus, validators.len()) + &interval.unwrap_or_default()),
         1,
     )
     .replacen(LIFETIME_DEFAULT, LIFETIME_BLOCKS, 1);
@@ -49,16 +56,18 @@ pub(crate) fn document(
         let address = development_key(index).public_key().address();
         text.push_str(&account_entry(&address, BALANCE));
     }
-    for validator in validators {
+    text.extend(keepers.iter().map(|keeper| account_entry(keeper, BALANCE)));
+    for validator in validators.iter().flatten() {
         text.push_str(&account_entry(
             &validator_key(net, *validator).public_key().address(),
             BALANCE,
         ));
     }
-    // Proof of work has only miners, and the machines of a zone share one key.
+    // Proof of work has only miners, and the members of a cluster share one key.
     let signers = validators
         .iter()
-        .filter(|name| signer_of(consensus, **name) == Some(**name));
+        .map(|members| &members[0])
+        .filter(|_| consensus != ConsensusKind::Pow);
     for validator in signers {
         let key = validator_key(net, *validator);
         let public_key = key.public_key();
@@ -98,19 +107,20 @@ fn timing(consensus: ConsensusKind, miner_count: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::names::Role;
 
-    fn validators(count: u8) -> Vec<NodeName> {
-        let name = |number| NodeName::new(Role::Validator, number);
-        (0..count).map(name).collect()
+    fn options(consensus: ConsensusKind, validators: u8) -> Options {
+        Options {
+            validators,
+            consensus,
+            ..Options::new("a".parse().unwrap())
+        }
     }
 
     #[test]
     fn equal_options_give_equal_documents_except_for_the_time() {
-        let net: NetName = "a".parse().unwrap();
         let at = |seconds: u64| {
             let time = TimestampMs::new(1_780_000_000_000 + seconds * 1000);
-            let made = document(&net, ConsensusKind::Pbft, &validators(4), time);
+            let made = document(&options(ConsensusKind::Pbft, 4), &[], time);
             made.unwrap()
         };
         assert_eq!(at(0), at(0));
@@ -123,7 +133,6 @@ mod tests {
 
     #[test]
     fn document_is_valid_for_every_engine() {
-        let net: NetName = "a".parse().unwrap();
         let time = TimestampMs::new(1_780_000_000_000);
         for (kind, count) in [
             (ConsensusKind::Solo, 1),
@@ -134,7 +143,7 @@ mod tests {
             (ConsensusKind::PowPos, 4),
             (ConsensusKind::PosPowFallback, 4),
         ] {
-            let (_, genesis) = document(&net, kind, &validators(count), time).unwrap();
+            let (_, genesis) = document(&options(kind, count), &[], time).unwrap();
             assert!(genesis.is_development());
             assert_eq!(genesis.validators().len(), usize::from(count));
             assert_eq!(genesis.accounts().len(), 10 + usize::from(count));

@@ -6,15 +6,16 @@
 
 use std::path::Path;
 
-use pyralog_genesis::{Consensus, ConsensusKind};
+use pyralog_genesis::Consensus;
 
 use super::addresses::{
-    CONSOLE_PORT, METRICS_PORT, P2P_PORT, PROXIED_PORT, RPC_PORT, SQL_PORT, socket,
+    CONSOLE_PORT, METRICS_PORT, P2P_PORT, PROXIED_MEMBER_PORT, PROXIED_PORT, RPC_PORT, SQL_PORT,
+    socket,
 };
 use super::directory::NetDirectory;
 use super::error::NetError;
 use super::names::{NodeName, Role};
-use super::options::{HASH_RATE, Options, signer_of};
+use super::options::{HASH_RATE, Options};
 use super::record::Node;
 use super::secrets::{ACCOUNT_KEY, validator_key};
 
@@ -27,6 +28,8 @@ const DEFAULT_SETTINGS: [(&str, &str); 5] = [
     ("p2p.connections_per_address_max", "256"),
     ("p2p.connections_per_subnet_max", "256"),
 ];
+/// Roles of a node that is no member of a cluster: few tests need a database on each one.
+const SINGLE_ROLES: (&str, &str) = ("node.roles", "network");
 /// Limit of inbound peers in large networks.
 const INBOUND: (&str, &str) = ("p2p.inbound_max", "256");
 /// Number of nodes from which a node may get more inbound peers than the default limit.
@@ -41,14 +44,13 @@ pub(crate) fn arguments(
     options: &Options,
 ) -> Result<Vec<String>, NetError> {
     let (node, settings) = (&nodes[at], options.settings.as_slice());
-    let signer = signer_of(options.consensus, node.name);
     let mut args = vec![
         "--home".to_owned(),
         path_to_text(&directory.home(node.name))?,
     ];
     args.extend(["--genesis".to_owned(), path_to_text(&directory.genesis())?]);
-    if signer.is_some() {
-        args.extend(["--validator-key".to_owned(), node.name.to_string()]);
+    if let Some(signer) = node.signer(options.consensus) {
+        args.extend(["--validator-key".to_owned(), signer.to_string()]);
     }
     if node.name.role() == Role::Validator {
         args.extend([
@@ -57,19 +59,12 @@ pub(crate) fn arguments(
             format!("--account-key={ACCOUNT_KEY}"),
         ]);
     }
-    if let Some(first) = signer.filter(|_| options.consensus == ConsensusKind::Zoned) {
-        let member = format!("member-{}", node.name.number() - first.number() + 1);
-        args.extend([
-            "--failover".to_owned(),
-            path_to_text(&directory.zone(first).join(member))?,
-        ]);
-    }
     if node.name.role() == Role::Validator
         && Consensus::with_defaults(options.consensus)
             .mining()
             .is_some()
     {
-        let recipient = validator_key(&options.name, node.name)
+        let recipient = validator_key(&options.name, node.participant())
             .public_key()
             .address();
         args.extend([
@@ -79,10 +74,23 @@ pub(crate) fn arguments(
         ]);
     }
     let many = (nodes.len() > MANY_NODES).then_some(INBOUND);
-    let preferred = DEFAULT_SETTINGS.into_iter().chain(many);
+    let roles = node.cluster.is_none().then_some(SINGLE_ROLES);
+    let password = path_to_text(&directory.password())?;
+    // A database refuses other machines without these.
+    let access = [
+        ("database.auth", "scram-sha-256"),
+        ("database.password_file", password.as_str()),
+        ("database.allow_plaintext", "true"),
+    ];
+    let access = access.into_iter().filter(|_| !node.ip.is_loopback());
+    let preferred = DEFAULT_SETTINGS
+        .into_iter()
+        .chain(many)
+        .chain(roles)
+        .chain(access);
     let preferred = preferred.filter(|(key, _)| !is_set(settings, key));
     let preferred = preferred.map(|(key, value)| format!("{key}={value}"));
-    let own = own_settings(nodes, at, options.is_supervised).into_iter();
+    let own = own_settings(nodes, at, options).into_iter();
     for setting in own.chain(preferred).chain(settings.iter().cloned()) {
         args.extend(["--set".to_owned(), setting]);
     }
@@ -97,7 +105,8 @@ pub(crate) fn is_set(settings: &[String], key: &str) -> bool {
 }
 
 /// Returns the settings that depend on the index of a node.
-fn own_settings(nodes: &[Node], at: usize, is_proxied: bool) -> Vec<String> {
+fn own_settings(nodes: &[Node], at: usize, options: &Options) -> Vec<String> {
+    let is_proxied = options.is_supervised;
     let p2p_port = if is_proxied { PROXIED_PORT } else { P2P_PORT };
     let ip = nodes[at].ip;
     let mut settings = vec![
@@ -111,11 +120,21 @@ fn own_settings(nodes: &[Node], at: usize, is_proxied: bool) -> Vec<String> {
     if is_proxied {
         settings.push(format!("p2p.external_address={}", socket(ip, P2P_PORT)));
     }
+    if is_proxied && nodes[at].cluster.is_some() {
+        settings.push(format!(
+            "cluster.listen={}",
+            socket(ip, PROXIED_MEMBER_PORT)
+        ));
+    }
     let name = nodes[at].name;
     let known = nodes
         .iter()
         .filter(|other| is_bootstrap_peer(name, other.name));
-    let known: Vec<String> = known.map(Node::peer).collect();
+    let further = options
+        .peers
+        .iter()
+        .filter(|_| name.role() == Role::Validator);
+    let known: Vec<String> = known.map(Node::peer).chain(further.cloned()).collect();
     if !known.is_empty() {
         let setting = match name.role() {
             Role::Validator => "p2p.persistent_peers",
@@ -161,6 +180,7 @@ mod tests {
         let nodes: Vec<Node> = nodes
             .map(|(name, index)| Node {
                 name,
+                cluster: None,
                 ip: subnet.address(index),
                 key: peer_key(&net, name),
                 args: Vec::new(),
@@ -261,8 +281,12 @@ mod tests {
 
     fn own_settings_of(name: &str) -> Vec<String> {
         let args = arguments_of(name, &[]);
-        let preferred =
-            |arg: &&String| DEFAULT_SETTINGS.iter().any(|(key, _)| arg.starts_with(key));
+        let preferred = |arg: &&String| {
+            DEFAULT_SETTINGS
+                .iter()
+                .chain([&SINGLE_ROLES])
+                .any(|(key, _)| arg.starts_with(key))
+        };
         let own = args.iter().filter(|arg| is_setting(arg) && !preferred(arg));
         own.cloned().collect()
     }

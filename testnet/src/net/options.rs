@@ -3,35 +3,25 @@
 use std::path::PathBuf;
 
 use pyralog_genesis::ConsensusKind;
+use pyralog_primitives::DurationMs;
 
 use super::names::{NetName, NodeName, Role};
 
-/// Maximum number of validators: each gets a list of all others, and the list is limited
+/// Maximum number of validator nodes: each gets a list of all others, and the list is limited
 /// to 64.
 pub const VALIDATOR_COUNT_MAX: u8 = 64;
-/// Maximum number of nodes: each has its own address in 127.0.X.0/24. The memory of a
+/// Maximum number of nodes: each has its own address in a /24, as has the host. The memory of a
 /// machine suffices for far fewer.
-pub const NODE_COUNT_MAX: u8 = 254;
+pub const NODE_COUNT_MAX: u8 = 253;
 
-/// Number of machines in a zone: the smallest cluster that survives the loss of one.
-pub(crate) const ZONE_SIZE: u8 = 3;
+/// Default number of members under `zoned`: the smallest cluster that survives the loss of one.
+const ZONE_SIZE: u8 = 3;
 /// Hashes per second of a miner. Too high: miners take the processor from the other work of the nodes.
 pub(crate) const HASH_RATE: u64 = 20_000;
 
-/// Returns the node whose consensus key a node has; `None` if it has none.
-pub(crate) fn signer_of(consensus: ConsensusKind, node: NodeName) -> Option<NodeName> {
-    match (node.role(), consensus) {
-        (Role::Full, _) | (_, ConsensusKind::Pow) => None,
-        (_, ConsensusKind::Zoned) => Some(NodeName::new(
-            Role::Validator,
-            node.number() - node.number() % ZONE_SIZE,
-        )),
-        _ => Some(node),
-    }
-}
-
 /// Settings that the network assigns to each node.
-const ASSIGNED_SETTINGS: [&str; 8] = [
+const ASSIGNED_SETTINGS: [&str; 9] = [
+    "cluster.listen",
     "console.listen",
     "rpc.listen",
     "database.listen",
@@ -42,6 +32,17 @@ const ASSIGNED_SETTINGS: [&str; 8] = [
     "p2p.persistent_peers",
 ];
 
+/// Separation of the network stacks of the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Isolation {
+    /// All nodes have loopback addresses of the host.
+    Loopback,
+    /// Each node runs in a network namespace of its own.
+    Namespaces,
+    /// Namespaces if this process may create them, else loopback addresses.
+    NamespacesIfPermitted,
+}
+
 /// Options of a new network.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -51,10 +52,19 @@ pub struct Options {
     pub base: Option<PathBuf>,
     /// Number of validators; of miners under `pow`, and of zones under `zoned`.
     pub validators: u8,
+    /// Number of members of each validator; the last number holds for all further ones. If it is empty, they have one,
+    /// and three under `zoned`.
+    pub members: Vec<u8>,
     /// Number of full nodes.
     pub full_nodes: u8,
     /// Consensus engine.
     pub consensus: ConsensusKind,
+    /// Time after which a block without transactions is proposed; `None` for the default of genesis.
+    pub empty_block_interval: Option<DurationMs>,
+    /// Further persistent peers of the validators, each `KEY@IP:PORT`.
+    pub peers: Vec<String>,
+    /// Separation of the nodes. A supervised network needs loopback addresses.
+    pub isolation: Isolation,
     /// Settings of every node, each `section.key=value`.
     pub settings: Vec<String>,
     /// Path of the node program; `None` for the one beside this program.
@@ -69,9 +79,14 @@ pub enum OptionsError {
     /// There is no validator.
     #[error("a network needs at least one validator")]
     NoValidator,
-    /// There are too many validators.
-    #[error("too many validators: {0}, the maximum is {VALIDATOR_COUNT_MAX}")]
-    TooManyValidators(u8),
+    /// A validator has no member.
+    #[error("a validator needs at least one member")]
+    NoMember,
+    /// There are too many validator nodes.
+    #[error(
+        "too many validators: {0} with all their members, the maximum is {VALIDATOR_COUNT_MAX}"
+    )]
+    TooManyValidators(u16),
     /// There are more nodes than addresses.
     #[error("too many nodes: {0}, the maximum is {NODE_COUNT_MAX}")]
     TooManyNodes(u16),
@@ -96,8 +111,12 @@ impl Options {
             name,
             base: None,
             validators: 4,
+            members: Vec::new(),
             full_nodes: 0,
             consensus: ConsensusKind::Tendermint,
+            empty_block_interval: None,
+            peers: Vec::new(),
+            isolation: Isolation::Loopback,
             settings: Vec::new(),
             program: None,
             is_supervised: false,
@@ -106,12 +125,15 @@ impl Options {
 
     /// Validates the options.
     pub(crate) fn check(&self) -> Result<(), OptionsError> {
-        let validators = self.validator_node_count();
-        let nodes = u16::from(validators) + u16::from(self.full_nodes);
+        let validators: u16 = self.member_counts().map(u16::from).sum();
+        let nodes = validators + u16::from(self.full_nodes);
+        if self.members.contains(&0) {
+            return Err(OptionsError::NoMember);
+        }
         if validators == 0 {
             return Err(OptionsError::NoValidator);
         }
-        if validators > VALIDATOR_COUNT_MAX {
+        if validators > u16::from(VALIDATOR_COUNT_MAX) {
             return Err(OptionsError::TooManyValidators(validators));
         }
         if nodes > u16::from(NODE_COUNT_MAX) {
@@ -138,22 +160,27 @@ impl Options {
         Ok(())
     }
 
-    fn validator_node_count(&self) -> u8 {
-        match self.consensus {
-            ConsensusKind::Zoned => self.validators.saturating_mul(ZONE_SIZE),
-            _ => self.validators,
-        }
+    fn member_counts(&self) -> impl Iterator<Item = u8> {
+        let last = match (self.members.last(), self.consensus) {
+            (Some(count), _) => *count,
+            (None, ConsensusKind::Zoned) => ZONE_SIZE,
+            (None, _) => 1,
+        };
+        let counts = self.members.iter().copied().chain(std::iter::repeat(last));
+        counts.take(self.validators.into())
     }
 
-    /// Returns the names of the validators.
-    pub(crate) fn validator_names(&self) -> Vec<NodeName> {
-        let name = |number| NodeName::new(Role::Validator, number);
-        (0..self.validator_node_count()).map(name).collect()
+    /// Returns the names of the members of each validator.
+    pub(crate) fn validator_members(&self) -> Vec<Vec<NodeName>> {
+        let mut names = (0..).map(|number| NodeName::new(Role::Validator, number));
+        self.member_counts()
+            .map(|count| names.by_ref().take(count.into()).collect())
+            .collect()
     }
 
     /// Returns the names of all nodes, validators first.
     pub(crate) fn node_names(&self) -> Vec<NodeName> {
-        let mut names = self.validator_names();
+        let mut names = self.validator_members().concat();
         let full = |number| NodeName::new(Role::Full, number);
         names.extend((0..self.full_nodes).map(full));
         names
@@ -181,10 +208,18 @@ mod tests {
             with(&|o| o.validators = 65),
             Err(OptionsError::TooManyValidators(65))
         );
-        assert_eq!(with(&|o| o.full_nodes = 250), Ok(()));
+        assert_eq!(with(&|o| o.full_nodes = 249), Ok(()));
         assert_eq!(
-            with(&|o| o.full_nodes = 251),
-            Err(OptionsError::TooManyNodes(255))
+            with(&|o| o.full_nodes = 250),
+            Err(OptionsError::TooManyNodes(254))
+        );
+        assert_eq!(
+            with(&|o| o.members = vec![3, 0]),
+            Err(OptionsError::NoMember)
+        );
+        assert_eq!(
+            with(&|o| o.members = vec![1, 255]),
+            Err(OptionsError::TooManyValidators(766))
         );
         assert_eq!(
             with(&|o| o.consensus = ConsensusKind::Solo),

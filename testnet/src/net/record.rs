@@ -21,7 +21,7 @@ use pyralog_io::file::{Access, write_atomically};
 use pyralog_primitives::{GenesisHash, PublicKey};
 use serde::{Deserialize, Serialize};
 
-use super::addresses::{P2P_PORT, RPC_PORT, socket};
+use super::addresses::{P2P_PORT, RPC_PORT, Subnet, socket};
 use super::error::NetError;
 use super::names::{InvalidNetName, InvalidNodeName, NetName, NodeName, Role};
 use super::options::{NODE_COUNT_MAX, VALIDATOR_COUNT_MAX};
@@ -48,6 +48,8 @@ pub(crate) struct Record {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
     pub(crate) name: NodeName,
+    /// First member of the node's cluster; `None` for a single node.
+    pub(crate) cluster: Option<NodeName>,
     pub(crate) ip: Ipv4Addr,
     pub(crate) key: PublicKey,
     pub(crate) args: Vec<String>,
@@ -55,6 +57,17 @@ pub(crate) struct Node {
 }
 
 impl Node {
+    /// Returns the node whose keys all members of its cluster use.
+    pub(crate) fn participant(&self) -> NodeName {
+        self.cluster.unwrap_or(self.name)
+    }
+
+    /// Returns the node whose consensus key this one has; `None` if it has none.
+    pub(crate) fn signer(&self, consensus: ConsensusKind) -> Option<NodeName> {
+        (self.name.role() == Role::Validator && consensus != ConsensusKind::Pow)
+            .then(|| self.participant())
+    }
+
     /// Returns the RPC URL.
     pub(crate) fn url(&self) -> String {
         format!("http://{}", socket(self.ip, RPC_PORT))
@@ -126,6 +139,8 @@ struct RecordFile {
 #[serde(deny_unknown_fields)]
 struct NodeEntry {
     name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster: Option<String>,
     ip: Ipv4Addr,
     key: PublicKey,
     args: Vec<String>,
@@ -192,17 +207,22 @@ impl Record {
             if (node.name.role(), usize::from(node.name.number())) != expected {
                 return Err(RecordProblem::Order(node.name));
             }
-            if !node.ip.is_loopback() || !addresses.insert(node.ip) {
+            if !Subnet::is_node_address(node.ip) || !addresses.insert(node.ip) {
                 return Err(RecordProblem::Address(node.ip));
             }
         }
         Ok(())
     }
 
+    pub(crate) fn addresses(&self) -> Vec<Ipv4Addr> {
+        self.nodes.iter().map(|node| node.ip).collect()
+    }
+
     /// Returns the text of the file.
     fn text(&self) -> String {
         let nodes = self.nodes.iter().map(|node| NodeEntry {
             name: node.name.to_string(),
+            cluster: node.cluster.map(|first| first.to_string()),
             ip: node.ip,
             key: node.key,
             args: node.args.clone(),
@@ -234,6 +254,7 @@ impl TryFrom<NodeEntry> for Node {
     fn try_from(form: NodeEntry) -> Result<Self, RecordProblem> {
         Ok(Self {
             name: form.name.parse()?,
+            cluster: form.cluster.map(|first| first.parse()).transpose()?,
             ip: form.ip,
             key: form.key,
             args: form.args,
@@ -264,6 +285,7 @@ mod tests {
         let node = NodeName::new(role, number);
         Node {
             name: node,
+            cluster: (role == Role::Validator).then(|| NodeName::new(role, 0)),
             ip: Ipv4Addr::new(127, 0, 37, index + 1),
             key: peer_key(&name(), node),
             args: vec!["--set".to_owned(), "log.filter=\"info\"".to_owned()],

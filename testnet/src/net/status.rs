@@ -11,7 +11,6 @@ use tokio::task::JoinSet;
 use super::Net;
 use super::error::NetError;
 use super::names::{NetName, NodeName, Role};
-use super::options::ZONE_SIZE;
 use super::process::ProcessState;
 use super::rpc_client::client;
 use super::table::{Side, table};
@@ -35,6 +34,8 @@ pub struct NetStatus {
 pub struct NodeRow {
     /// Name of the node.
     pub name: NodeName,
+    /// First member of its cluster; `None` for a single node.
+    pub cluster: Option<NodeName>,
     /// State of its process.
     pub state: ProcessState,
     /// Response of the node; `None` if it did not respond.
@@ -55,7 +56,7 @@ impl Net {
         let mut asked = JoinSet::new();
         for (index, node) in now.record.nodes.iter().enumerate() {
             let state = self.state_of(node)?;
-            let name = node.name;
+            let (name, cluster) = (node.name, node.cluster);
             // A paused node accepts the connection and never responds.
             let client = (state == ProcessState::Running).then(|| client(node));
             let client = client.transpose()?;
@@ -66,6 +67,7 @@ impl Net {
                 };
                 let row = NodeRow {
                     name,
+                    cluster,
                     state,
                     status,
                 };
@@ -103,8 +105,9 @@ impl NetStatus {
             match (row.name.role(), self.consensus) {
                 (Role::Validator, ConsensusKind::Pow) => "miner".to_owned(),
                 // A standby reports no validator.
-                (Role::Validator, ConsensusKind::Zoned)
-                    if status.is_none_or(|status| status.validator.is_none()) =>
+                (Role::Validator, _)
+                    if row.cluster.is_some()
+                        && status.is_none_or(|status| status.validator.is_none()) =>
                 {
                     "standby".to_owned()
                 }
@@ -126,15 +129,21 @@ impl fmt::Display for NetStatus {
             let nodes = self.rows.iter().filter(|row| row.name.role() == role);
             nodes.count()
         };
-        let (validators, full) = (count(Role::Validator), count(Role::Full));
+        let members = self.rows.iter().filter(|row| row.cluster.is_some());
+        let further = members.filter(|row| row.cluster != Some(row.name)).count();
+        let (nodes, full) = (count(Role::Validator), count(Role::Full));
+        let validators = nodes - further;
         let plural = |count| if count == 1 { "" } else { "s" };
         write!(f, "network {}: {}, ", self.name, self.consensus)?;
-        let (count, noun) = match self.consensus {
-            ConsensusKind::Pow => (validators, "miner"),
-            ConsensusKind::Zoned => (validators / usize::from(ZONE_SIZE), "zone"),
-            _ => (validators, "validator"),
+        let noun = match self.consensus {
+            ConsensusKind::Pow => "miner",
+            ConsensusKind::Zoned => "zone",
+            _ => "validator",
         };
-        write!(f, "{count} {noun}{}", plural(count))?;
+        write!(f, "{validators} {noun}{}", plural(validators))?;
+        if further > 0 {
+            write!(f, " on {nodes} nodes")?;
+        }
         if full > 0 {
             write!(f, ", {full} full node{}", plural(full))?;
         }
@@ -207,6 +216,7 @@ mod tests {
     fn row(role: Role, number: u8, state: ProcessState, status: Option<NodeStatus>) -> NodeRow {
         NodeRow {
             name: NodeName::new(role, number),
+            cluster: None,
             state,
             status,
         }

@@ -6,19 +6,19 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pyralog_api::PyralogClient;
-use pyralog_genesis::ConsensusKind;
 use pyralog_io::file::{Access, rename_durably};
-use pyralog_primitives::TimestampMs;
+use pyralog_primitives::{Address, TimestampMs};
 use tokio::time::{Instant, sleep};
 
 use super::Net;
-use super::addresses::{RPC_PORT, Subnet, SubnetClaims, ZONE_PORT, socket};
+use super::addresses::{MEMBER_PORT, SQL_PORT, Subnet, SubnetClaims, socket};
 use super::directory::{BaseDirectory, Lock, NetDirectory, make_directory};
 use super::error::NetError;
 use super::genesis::document;
-use super::names::Role;
+use super::names::{NetName, Role};
+use super::namespaces;
 use super::node_arguments::{arguments, path_to_text};
-use super::options::{Options, ZONE_SIZE, signer_of};
+use super::options::{Isolation, Options};
 use super::process::{ProcessId, ProcessState};
 use super::record::{Node, Record, write_file_atomically};
 use super::rpc_client::client;
@@ -36,6 +36,14 @@ impl Net {
     /// keep running after the caller exits. If it fails or its future is dropped, all
     /// processes are killed and the directory is removed.
     pub async fn up(options: &Options) -> Result<Self, NetError> {
+        Self::up_with(options, |_| Ok(())).await
+    }
+
+    /// Like [`Self::up`], but calls `on_spawn` as soon as all processes exist.
+    pub(crate) async fn up_with(
+        options: &Options,
+        on_spawn: impl FnOnce(&Self) -> Result<(), NetError>,
+    ) -> Result<Self, NetError> {
         options.check()?;
         let program = select_program(options)?;
         let base = BaseDirectory::resolve(options.base.as_deref())?;
@@ -45,7 +53,7 @@ impl Net {
         // From here on, the directory of the network exists and other commands see it.
         drop(claims);
         drop(lock);
-        beginning.start_all().await?;
+        beginning.start_all(on_spawn).await?;
         Ok(beginning.finish())
     }
 
@@ -63,8 +71,20 @@ impl Net {
         } else {
             ProcessId::spawn
         };
-        let started = spawn(&self.record.program, node.args.iter().chain(args), &log);
-        let started = started.map_err(NetError::io("start", &self.record.program))?;
+        let (mut program, mut prefix) = (self.record.program.as_path(), Vec::new());
+        if self.has_namespaces() {
+            namespaces::create(node.ip)?;
+            // The node replaces `ip`, and keeps its process id.
+            prefix = vec![
+                "netns".to_owned(),
+                "exec".to_owned(),
+                namespaces::name(node.ip),
+                path_to_text(program)?,
+            ];
+            program = Path::new(namespaces::IP);
+        }
+        let started = spawn(program, prefix.iter().chain(&node.args).chain(args), &log);
+        let started = started.map_err(NetError::io("start", program))?;
         self.record.nodes[index].process = Some(started.clone());
         self.save().inspect_err(|_| {
             // The process is not recorded, so nothing could stop it later.
@@ -130,13 +150,17 @@ impl PendingNet {
         Self { net, lock: None }
     }
 
-    async fn start_all(&mut self) -> Result<(), NetError> {
+    async fn start_all(
+        &mut self,
+        on_spawn: impl FnOnce(&Net) -> Result<(), NetError>,
+    ) -> Result<(), NetError> {
         let net = self.net.as_mut();
         let net = net.expect("it is taken out only when it is finished");
         self.lock = Some(net.directory.lock().await?);
         for index in 0..net.record.nodes.len() {
             net.start(index)?;
         }
+        on_spawn(net)?;
         let all: Vec<usize> = (0..net.record.nodes.len()).collect();
         net.wait_until_ready(&all).await
     }
@@ -173,31 +197,25 @@ fn prepare(
     // Validate the arguments before anything is written.
     let program = PathBuf::from(path_to_text(program)?);
     let subnet = claim_subnet(options, base, claims)?;
-    let time = now();
-    let (document, genesis) = document(
-        &options.name,
-        options.consensus,
-        &options.validator_names(),
-        time,
-    )
-    .map_err(|mistakes| NetError::Genesis {
-        consensus: options.consensus,
-        mistakes,
-    })?;
-    let record = Record {
-        name: options.name.clone(),
-        consensus: options.consensus,
-        genesis: genesis.hash(),
-        program,
-        nodes: nodes(options, subnet, &directory)?,
+    let has_namespaces = match options.isolation {
+        Isolation::Loopback => false,
+        Isolation::Namespaces => namespaces::probe().map(|()| true)?,
+        Isolation::NamespacesIfPermitted => namespaces::probe().is_ok(),
     };
+    let address = if has_namespaces {
+        Subnet::private_address
+    } else {
+        Subnet::address
+    };
+    let nodes = nodes(options, |index| address(subnet, index), &directory)?;
     let staging = base.staging(&options.name);
     staging.remove()?;
-    let written = write(&record, &staging, &document).and_then(|()| {
+    let written = write(options, program, nodes, &staging).and_then(|record| {
         let failed = NetError::io("create", directory.path());
-        rename_durably(staging.path(), directory.path()).map_err(failed)
+        rename_durably(staging.path(), directory.path()).map_err(failed)?;
+        Ok(record)
     });
-    written.inspect_err(|_| {
+    let record = written.inspect_err(|_| {
         // Leftovers are also removed when a network of this name is created again.
         let _ = staging.remove();
     })?;
@@ -210,14 +228,19 @@ fn prepare(
 
 fn nodes(
     options: &Options,
-    subnet: Subnet,
+    address: impl Fn(u8) -> Ipv4Addr,
     directory: &NetDirectory,
 ) -> Result<Vec<Node>, NetError> {
+    let validators = options.validator_members();
     let names = options.node_names().into_iter().zip(0..);
     let mut nodes: Vec<Node> = names
         .map(|(name, at)| Node {
             name,
-            ip: subnet.address(at),
+            cluster: validators
+                .iter()
+                .find(|members| members.len() > 1 && members.contains(&name))
+                .map(|members| members[0]),
+            ip: address(at),
             key: peer_key(&options.name, name),
             args: Vec::new(),
             process: None,
@@ -230,55 +253,100 @@ fn nodes(
 }
 
 /// Writes all files of a network that has no process yet.
-fn write(record: &Record, directory: &NetDirectory, document: &str) -> Result<(), NetError> {
+fn write(
+    options: &Options,
+    program: PathBuf,
+    nodes: Vec<Node>,
+    directory: &NetDirectory,
+) -> Result<Record, NetError> {
+    let (net, consensus) = (&options.name, options.consensus);
     make_directory(directory.path())?;
-    write_file_atomically(&directory.genesis(), document, Access::Default)?;
     write_file_atomically(
         &directory.password(),
         &format!("{PASSWORD}\n"),
         Access::Owner,
     )?;
-    for node in &record.nodes {
-        write_home(record, node, directory)?;
-    }
-    if record.consensus == ConsensusKind::Zoned {
-        let validators = record
-            .nodes
-            .iter()
-            .filter(|node| node.name.role() == Role::Validator);
-        for zone in validators.collect::<Vec<_>>().chunks(ZONE_SIZE.into()) {
-            create_cluster(
-                &record.program,
-                &directory.zone(zone[0].name),
-                zone.iter().map(|node| node.ip),
-                RPC_PORT,
-            )?;
+    for node in &nodes {
+        write_home(net, node, directory)?;
+        if let Some(signer) = node.signer(consensus) {
+            let path = directory
+                .home(node.name)
+                .join(format!("keys/{signer}.json"));
+            write_file_atomically(&path, &keystore(net, signer)?, Access::Owner)?;
         }
     }
-    record.write(&directory.record())
+    let keepers = nodes
+        .chunk_by(|one, next| one.cluster == next.cluster)
+        .filter(|members| members[0].cluster.is_some())
+        .map(|members| write_cluster(net, &program, members, directory))
+        .collect::<Result<Vec<_>, _>>()?;
+    let (document, genesis) =
+        document(options, &keepers, now()).map_err(|mistakes| NetError::Genesis {
+            consensus,
+            mistakes,
+        })?;
+    write_file_atomically(&directory.genesis(), &document, Access::Default)?;
+    let record = Record {
+        name: net.clone(),
+        consensus,
+        genesis: genesis.hash(),
+        program,
+        nodes,
+    };
+    record.write(&directory.record())?;
+    Ok(record)
 }
 
-fn write_home(record: &Record, node: &Node, directory: &NetDirectory) -> Result<(), NetError> {
-    let net = &record.name;
-    let home = directory.home(node.name);
-    let chain = home.join(net.chain_id().as_str());
-    make_directory(&chain)?;
+/// Writes the keys of a node that no other member would give it.
+pub(super) fn write_home(
+    net: &NetName,
+    node: &Node,
+    directory: &NetDirectory,
+) -> Result<(), NetError> {
+    let data = directory.data(net, node.name);
+    make_directory(&data)?;
     let key = node_key_text(net, node.name);
-    write_file_atomically(&chain.join("node.key"), &key, Access::Owner)?;
-    let keys = home.join("keys");
+    write_file_atomically(&data.join("node.key"), &key, Access::Owner)?;
     if node.name.role() == Role::Validator {
+        let keys = directory.home(node.name).join("keys");
         make_directory(&keys)?;
         write_file_atomically(
             &keys.join(format!("{ACCOUNT_KEY}.json")),
-            &keystore(net, node.name)?,
+            &keystore(net, node.participant())?,
             Access::Owner,
         )?;
     }
-    if let Some(signer) = signer_of(record.consensus, node.name) {
-        let path = keys.join(format!("{}.json", node.name));
-        write_file_atomically(&path, &keystore(net, signer)?, Access::Owner)?;
-    }
     Ok(())
+}
+
+/// Makes nodes the members of a cluster. Returns the account that pays for its anchors.
+fn write_cluster(
+    net: &NetName,
+    program: &Path,
+    members: &[Node],
+    directory: &NetDirectory,
+) -> Result<Address, NetError> {
+    let created = directory.home(members[0].name).join("cluster");
+    create_cluster(program, &created, members.iter().map(|node| node.ip))?;
+    for (node, number) in members.iter().zip(1..) {
+        let (member, data) = (
+            created.join(format!("member-{number}")),
+            directory.data(net, node.name),
+        );
+        let moved = std::fs::read_dir(&member).and_then(|mut files| {
+            files.try_for_each(|file| {
+                let name = file?.file_name();
+                std::fs::rename(member.join(&name), data.join(name))
+            })
+        });
+        moved.map_err(NetError::io("move the files of", &member))?;
+    }
+    std::fs::remove_dir_all(&created).map_err(NetError::io("delete", &created))?;
+    let data = directory.data(net, members[0].name);
+    let keeper = pyralog_members::load_keeper_key(&data)
+        .map_err(std::io::Error::other)
+        .map_err(NetError::io("read the keeper key in", &data))?;
+    Ok(keeper.public_key().address())
 }
 
 /// Creates the directories of a cluster, with the command line that is beside the node program.
@@ -286,7 +354,6 @@ pub(crate) fn create_cluster(
     node_program: &Path,
     directory: &Path,
     members: impl Iterator<Item = Ipv4Addr>,
-    client_port: u16,
 ) -> Result<(), NetError> {
     let program = node_program.with_file_name("pyralog");
     let mut command = std::process::Command::new(&program);
@@ -294,8 +361,8 @@ pub(crate) fn create_cluster(
     for ip in members {
         command.arg(format!(
             "--member={},{}",
-            socket(ip, client_port),
-            socket(ip, ZONE_PORT)
+            socket(ip, SQL_PORT),
+            socket(ip, MEMBER_PORT)
         ));
     }
     let created = command.output().and_then(|output| {

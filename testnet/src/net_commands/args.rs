@@ -29,9 +29,19 @@ pub(crate) struct NetworkArgs {
 pub(crate) struct UpArgs {
     #[command(flatten)]
     pub(crate) network: NetworkArgs,
-    /// Number of validators; of miners under pow, and of zones of three nodes under zoned
+    /// Number of validators; of miners under pow, and of zones under zoned
     #[arg(short = 'n', long, value_name = "N", default_value_t = 4)]
     pub(crate) validators: u8,
+    /// Run each validator as a cluster of N members with all roles; in a list, the last number holds for all further
+    /// validators [default: 1, and 3 under zoned]
+    #[arg(long, value_name = "N,…", value_delimiter = ',')]
+    pub(crate) members: Vec<u8>,
+    /// Run each node in its own network namespace; needs root and `ip` [default: with --members, if it is permitted]
+    #[arg(long)]
+    pub(crate) namespaces: bool,
+    /// Run all nodes on loopback addresses, also with --members
+    #[arg(long, conflicts_with = "namespaces")]
+    pub(crate) loopback: bool,
     /// Number of full nodes
     #[arg(long, value_name = "M", default_value_t = 0)]
     pub(crate) full_nodes: u8,
@@ -125,17 +135,23 @@ pub(crate) struct ChaosArgs {
     #[arg(long, default_value = ConsensusKind::Tendermint.as_str(), value_parser = engine())]
     pub(crate) engine: ConsensusKind,
     /// Test a database cluster of three Pyramid and three Obelisk members, instead of a network
-    #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak"])]
+    #[arg(long, group = "database", conflicts_with_all = ["engine", "set", "base", "soak"])]
     pub(crate) cluster: bool,
-    /// Add pgbench to the load of the cluster
-    #[arg(long, requires = "cluster")]
+    /// Test the failover of a participant with three members, in a Tendermint network of four
+    #[arg(long, group = "database", conflicts_with_all = ["engine", "soak"])]
+    pub(crate) participant: bool,
+    /// Add pgbench to the load of the cluster or the participant
+    #[arg(long, requires = "database")]
     pub(crate) pgbench: bool,
     /// Test three sites of multi-site replication, instead of a network
-    #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak", "cluster"])]
+    #[arg(long, conflicts_with_all = ["engine", "set", "base", "soak", "database"])]
     pub(crate) multisite: bool,
     /// Time after which no further round starts, in seconds
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: u64,
+    /// Stop after this many rounds, instead of after --seconds
+    #[arg(long, value_name = "N", conflicts_with = "seconds", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) faults: Option<u16>,
     /// Run database, console, pruning and snapshots too; never restart the first node, and check that its memory, open
     /// files and disk use level off. Needs an hour or more
     #[arg(long)]

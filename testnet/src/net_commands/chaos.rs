@@ -22,6 +22,13 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
             },
             "cluster",
         )
+    } else if args.participant {
+        (
+            SystemKind::Participant {
+                has_pgbench: args.pgbench,
+            },
+            "participant",
+        )
     } else if args.multisite {
         (SystemKind::Multisite, "multisite")
     } else {
@@ -44,6 +51,7 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
     write_report("The chaos test has not finished.\n")?;
     let (validators, full_nodes) = match args.engine {
         ConsensusKind::Solo => (1, 2),
+        _ if args.participant => (4, 0),
         _ => (4, 1),
     };
     let options = ChaosOptions {
@@ -62,6 +70,7 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
         system,
         seed,
         duration: Duration::from_secs(args.seconds),
+        round_count: args.faults.map(usize::from),
         is_soak: args.soak,
     };
     write_stdout(&format!("{command}\n\n{}\n", FaultRoundRecord::HEADING))?;
@@ -76,8 +85,9 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
     })?;
     write_report(&report.to_html(&command))?;
     write_stdout(&format!(
-        "\n{}\n{}\nreport: {}\n",
+        "\n{}\n{}{}\nreport: {}\n",
         report.checks(),
+        report.failover_table(),
         report.summary(),
         path.display()
     ))?;
@@ -90,14 +100,19 @@ pub(crate) fn run(args: ChaosArgs) -> Result<(), CommandError> {
 fn replay_command(args: &ChaosArgs, seed: u64) -> String {
     let system = if args.cluster {
         "--cluster".to_owned()
+    } else if args.participant {
+        "--participant".to_owned()
     } else if args.multisite {
         "--multisite".to_owned()
     } else {
         format!("--engine {}", args.engine)
     };
+    let end = match args.faults {
+        Some(count) => format!("--faults {count}"),
+        None => format!("--seconds {}", args.seconds),
+    };
     let mut words = vec![format!(
-        "pyralog-testnet chaos {system} --seed {seed} --seconds {}",
-        args.seconds
+        "pyralog-testnet chaos {system} --seed {seed} {end}"
     )];
     words.extend(args.pgbench.then(|| "--pgbench".to_owned()));
     words.extend(args.soak.then(|| "--soak".to_owned()));

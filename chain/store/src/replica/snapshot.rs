@@ -13,24 +13,19 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::batch::{read_batch, write_batch};
 use crate::{CommitError, ImportError, Store, View};
-use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_chain::BLOCK_WRITE_BYTES_MAX;
+
 use pyralog_genesis::Genesis;
 use pyralog_io::file::{Access, rename_durably, write_atomically};
 use pyralog_kv::Options;
-use pyralog_primitives::block::{
-    BLOCK_BYTES_MAX, BLOCK_TRANSACTION_COUNT_MAX, Block, receipts_root,
-};
+use pyralog_primitives::block::receipts_root;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::codec::List;
 use pyralog_primitives::merkle::MerkleRoot;
-use pyralog_primitives::receipt::Receipt;
 use pyralog_primitives::state::StateKey;
-use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
+use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{BlockId, ByteCount, Height, StateRoot};
 
 use crate::replica::ChainReplica;
@@ -48,21 +43,6 @@ const STAGED_EXTENSION: &str = "hashes.new";
 const DATA_EXTENSION: &str = "snapshot";
 /// Memory limit of the ledger that checks a restored store. It executes no block, so any network may pass.
 const CHECK_MEMORY_MAX: ByteCount = ByteCount::new(1 << 40);
-
-/// Maximum number of changes in a block. Each counts for far more than 256 bytes of its limit.
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "the limit is far below 4 GiB"
-)]
-const CHANGE_COUNT_MAX: usize = BLOCK_WRITE_BYTES_MAX.get() as usize / 256;
-
-/// Encoding of a [`CommitBatch`] after its block.
-type BlockResults = (
-    Certificate,
-    List<Receipt, BLOCK_TRANSACTION_COUNT_MAX>,
-    List<(StateKey, Option<StateValue>), CHANGE_COUNT_MAX>,
-    StateRoot,
-);
 
 /// Directory of snapshots.
 #[derive(Clone, Debug)]
@@ -126,15 +106,7 @@ impl SnapshotDir {
             file: &file,
             is_canceled,
         });
-        let changes: Vec<_> = batch.write_set.iter().collect();
-        (
-            &*batch.block,
-            &batch.certificate,
-            &batch.receipts,
-            changes,
-            batch.state_root,
-        )
-            .serialize(&mut writer)?;
+        write_batch(batch, &mut writer)?;
         before.export(&mut writer).map_err(io::Error::other)?;
         file.sync_all()?;
         let chunks = (0..).map(|index| self.read_chunk(height, index));
@@ -266,27 +238,19 @@ fn read_last_block(
     snapshot: &mut impl Read,
     trusted: &TrustedBlock,
 ) -> Result<CommitBatch, RestoreError> {
-    let mut bounded = snapshot.take(BLOCK_BYTES_MAX as u64 + BLOCK_WRITE_BYTES_MAX.get());
-    let block = Block::deserialize_reader(&mut bounded).map_err(invalid)?;
-    block.check_body().map_err(invalid)?;
-    if block.id() != trusted.id {
+    let batch = read_batch(snapshot).map_err(invalid)?;
+    batch.block.check_body().map_err(invalid)?;
+    if batch.block.id() != trusted.id {
         return Err(invalid("its block is not part of the chain"));
     }
-    let (certificate, receipts, changes, state_root) =
-        BlockResults::deserialize_reader(&mut bounded).map_err(invalid)?;
-    if (state_root, receipts_root(&receipts)) != (trusted.state_root, trusted.receipts_root) {
+    if (batch.state_root, receipts_root(&batch.receipts))
+        != (trusted.state_root, trusted.receipts_root)
+    {
         return Err(invalid("the results of its block differ from the chain"));
     }
-    let mut write_set = WriteSet::new();
-    for (key, value) in changes.into_vec() {
-        write_set.set(key, value);
-    }
     Ok(CommitBatch {
-        block: Arc::new(block),
-        certificate: trusted.certificate.clone().unwrap_or(certificate),
-        receipts: receipts.into_vec(),
-        write_set: Arc::new(write_set),
-        state_root,
+        certificate: trusted.certificate.clone().unwrap_or(batch.certificate),
+        ..batch
     })
 }
 

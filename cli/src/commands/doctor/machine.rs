@@ -179,11 +179,6 @@ fn check_ports(settings: &Settings, has_network: bool, ports: &mut Section<'_>) 
             settings.node.roles.pyramid || !has_network,
         ),
         (
-            "obelisk.listen",
-            settings.obelisk.listen,
-            settings.node.roles.obelisk,
-        ),
-        (
             "console.listen",
             settings.console.listen,
             has_network && settings.console.enabled,

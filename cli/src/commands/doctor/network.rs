@@ -133,6 +133,12 @@ fn check_health(node: &NodeReport, report: &mut Report) {
                 "clock_behind",
                 "synchronize the clock by NTP; `timedatectl` shows its state",
             ),
+            ("cluster", _) => (
+                Area::Node,
+                "cluster_degraded",
+                "see pyralog cluster status; if a majority is lost for good, see pyralog-node data recover --help",
+            ),
+            ("recovery", _) => (Area::Node, "recovering", "see pyralog cluster fence --help"),
             ("signer", _) => (
                 Area::Keys,
                 "signer_down",

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use pyralog_obelisk::{BatchSize, ClockError, IssueError, Obelisk, OpenError};
 
 use crate::clock::ManualClock;
-use crate::{open, sequence, size, wait_for, worker};
+use crate::{open, size, wait_for};
 
 /// Start of the clock. A small time keeps copies of the sparse files small.
 const START_MS: u64 = 50_000;
@@ -78,12 +78,13 @@ impl UsedDirectory {
     }
 }
 
-/// Issues an id and a sequence number.
-fn issue(obelisk: &Obelisk) -> (u64, u64) {
-    let ids = wait_for(obelisk.issue_scarab_ids(BatchSize::ONE));
-    let numbers = wait_for(obelisk.issue_sequence_numbers(&sequence("orders"), BatchSize::ONE));
-    let id = ids.unwrap().next().unwrap();
-    (id.get(), numbers.unwrap().numbers().start)
+/// Issues an id.
+fn issue(obelisk: &Obelisk) -> u64 {
+    wait_for(obelisk.issue_scarab_ids(BatchSize::ONE))
+        .unwrap()
+        .next()
+        .unwrap()
+        .get()
 }
 
 fn error_of(result: Result<Obelisk, OpenError>) -> OpenError {
@@ -94,21 +95,13 @@ fn error_of(result: Result<Obelisk, OpenError>) -> OpenError {
 }
 
 #[test]
-fn copy_is_refused_until_its_worker_id_is_reassigned() {
+fn copy_is_refused() {
     let used = UsedDirectory::new();
     let copy = used.root.path().join("copy");
     copy_dir(&used.dir(), &copy);
     let refused = error_of(open(&copy, 3, &used.clock));
     assert!(matches!(refused, OpenError::Copied { worker: found, .. } if found.get() == 3));
-    let same = Obelisk::reassign_id(&copy, worker(3));
-    assert!(matches!(same, Err(OpenError::SameWorker { .. })));
-
-    Obelisk::reassign_id(&copy, worker(4)).unwrap();
-    let original = used.open().unwrap();
-    let reassigned = open(&copy, 4, &used.clock).unwrap();
-    let (id, number) = issue(&original);
-    let (copy_id, copy_number) = issue(&reassigned);
-    assert!(id != copy_id && number != copy_number);
+    issue(&used.open().unwrap());
 }
 
 #[test]
@@ -154,11 +147,6 @@ fn other_worker_and_newer_format_are_refused() {
     let before = std::fs::read(&identity).unwrap();
     let newer = error_of(used.open());
     assert!(matches!(newer, OpenError::NewerFormat { found: 2, .. }));
-    let newer = Obelisk::reassign_id(&used.dir(), worker(4));
-    assert!(matches!(
-        newer,
-        Err(OpenError::NewerFormat { found: 2, .. })
-    ));
     assert_eq!(std::fs::read(&identity).unwrap(), before);
 }
 
@@ -196,7 +184,7 @@ fn worker_stops_if_a_mark_file_was_changed() {
     let stopped = wait_for(obelisk.issue_scarab_ids(BatchSize::ONE));
     assert!(matches!(stopped, Err(IssueError::Stopped { .. })));
     mark.set_len(size_before).unwrap();
-    let stopped = wait_for(obelisk.issue_sequence_numbers(&sequence("orders"), BatchSize::ONE));
+    let stopped = wait_for(obelisk.issue_scarab_ids(BatchSize::ONE));
     assert!(matches!(stopped, Err(IssueError::Stopped { .. })));
 }
 
@@ -206,9 +194,8 @@ fn worker_stops_if_its_directory_was_deleted() {
     let obelisk = used.open().unwrap();
     std::fs::remove_dir_all(used.dir()).unwrap();
     let stopped = loop {
-        if let Err(error) =
-            wait_for(obelisk.issue_sequence_numbers(&sequence("orders"), size(30_000)))
-        {
+        used.clock.advance(2_000);
+        if let Err(error) = wait_for(obelisk.issue_scarab_ids(size(30_000))) {
             break error;
         }
     };
@@ -219,7 +206,7 @@ fn worker_stops_if_its_directory_was_deleted() {
 fn wrong_clock_is_reported_until_it_is_right_or_accepted() {
     let used = UsedDirectory::new();
     let obelisk = used.open().unwrap();
-    let (last, _) = issue(&obelisk);
+    let last = issue(&obelisk);
     let right = used.clock.get();
     let issue_id =
         || wait_for(obelisk.issue_scarab_ids(BatchSize::ONE)).map(|mut ids| ids.next().unwrap());

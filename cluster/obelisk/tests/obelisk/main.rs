@@ -1,5 +1,5 @@
-//! Tests of the ID service: issuing rules under simulated faults, its directory, simulated
-//! power failures, and failover over the network.
+//! Tests of the ID service: issuing rules under simulated faults, its directory, and simulated
+//! power failures.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![allow(
@@ -10,23 +10,19 @@
 mod clock;
 mod directory;
 mod ids;
-mod network;
+
 #[cfg(target_os = "linux")]
 mod power_failure;
 mod simulation;
 
 use std::path::Path;
 
-use pyralog_obelisk::{BatchSize, Obelisk, OpenError, SequenceName, WorkerId};
+use pyralog_obelisk::{BatchSize, Obelisk, OpenError, WorkerId};
 
 use clock::ManualClock;
 
 fn worker(id: u16) -> WorkerId {
     WorkerId::new(id).unwrap()
-}
-
-fn sequence(name: &str) -> SequenceName {
-    SequenceName::new(name).unwrap()
 }
 
 fn size(count: u32) -> BatchSize {

@@ -9,17 +9,13 @@ use rand_core::{Rng, SeedableRng};
 
 use crate::clock::ManualClock;
 use crate::directory::update_identity;
-use crate::{open, sequence, size, wait_for};
-
-const SEQUENCES: [&str; 2] = ["orders", "customers"];
-/// Numbers that a power failure may skip: two reserved blocks.
-const SKIPPED_MAX: u64 = 2 * 65_536;
+use crate::{open, size, wait_for};
 
 /// Highest numbers that were issued at a [`Mark`] of the recording.
 #[derive(Clone, Copy)]
 struct Issued {
     id: ScarabId,
-    numbers: [u64; 2],
+
     clock_ms: u64,
 }
 
@@ -42,7 +38,7 @@ fn worker_repeats_no_number_after_a_power_failure() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut issued = Issued {
         id: ScarabId::new(0),
-        numbers: [0; 2],
+
         clock_ms: 0,
     };
     let mut history = vec![issued];
@@ -51,14 +47,7 @@ fn worker_repeats_no_number_after_a_power_failure() {
         for _ in 0..20 {
             clock.advance(u64::from(rng.next_u32() % 2_000));
             let count = size(1 + rng.next_u32() % 30_000);
-            if rng.next_u32().is_multiple_of(2) {
-                issued.id = issue_id(&obelisk, &clock, count);
-            } else {
-                let index = (rng.next_u32() % 2) as usize;
-                let range =
-                    wait_for(obelisk.issue_sequence_numbers(&sequence(SEQUENCES[index]), count));
-                issued.numbers[index] = range.unwrap().numbers().end - 1;
-            }
+            issued.id = issue_id(&obelisk, &clock, count);
             issued.clock_ms = clock.get();
             recording.mark(Mark::new(history.len() as u64));
             history.push(issued);
@@ -73,21 +62,12 @@ fn worker_repeats_no_number_after_a_power_failure() {
         update_identity(&dir);
         let at = image.last_mark().map_or(0, |mark| mark.get() as usize);
         let issued = history[at];
-        let next = history.get(at + 1).unwrap_or(&issued);
+
         // The clock is behind, so that only the high-water marks protect the ids.
         let clock = ManualClock::new(issued.clock_ms.saturating_sub(15_000).max(1));
         let obelisk = open(&dir, 0, &clock).unwrap_or_else(|error| panic!("{error}: {image}"));
         let id = issue_id(&obelisk, &clock, BatchSize::ONE);
         assert!(id > issued.id, "{id} after {}: {image}", issued.id);
-        for (index, name) in SEQUENCES.iter().enumerate() {
-            let range =
-                wait_for(obelisk.issue_sequence_numbers(&sequence(name), BatchSize::ONE)).unwrap();
-            let number = range.numbers().start;
-            let last = issued.numbers[index];
-            assert!(number > last, "{number} after {last}: {image}");
-            let skipped = number.saturating_sub(next.numbers[index]);
-            assert!(skipped < SKIPPED_MAX, "{skipped} skipped: {image}");
-        }
         drop(obelisk);
         assert!(is_sparse(&dir), "{image}");
     }

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pyralog_obelisk::{
-    ClockError, ClockReading, LEAD_MS_MAX, ScarabId, ScarabTime, ScarabWindow, SequenceMark,
-    SequenceWindow, SyncAction, WorkerId,
+    ClockError, ClockReading, LEAD_MS_MAX, ScarabId, ScarabTime, ScarabWindow, SyncAction, WorkerId,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
@@ -57,9 +56,9 @@ impl<T: Copy> StoredMark<T> {
 struct Machine {
     id: WorkerId,
     scarab: ScarabWindow,
-    sequence: SequenceWindow,
+
     scarab_mark: StoredMark<ScarabTime>,
-    sequence_mark: StoredMark<SequenceMark>,
+
     /// High-water mark of Scarab ids in an image of the disk.
     image: ScarabTime,
     /// Milliseconds between the real time and its clock.
@@ -75,7 +74,7 @@ struct World {
     machines: Vec<Machine>,
     next_id: u16,
     last_ids: BTreeMap<WorkerId, ScarabId>,
-    last_numbers: BTreeMap<WorkerId, u64>,
+
     issued_count: u64,
 }
 
@@ -97,7 +96,6 @@ impl Machine {
     fn start(&mut self, now_ms: u64) {
         let now = self.reading(now_ms);
         self.scarab = ScarabWindow::new(self.id, self.scarab_mark.synced, now);
-        self.sequence = SequenceWindow::new(self.id, self.sequence_mark.synced);
     }
 }
 
@@ -112,9 +110,9 @@ impl World {
             Machine {
                 id,
                 scarab: ScarabWindow::new(id, ScarabTime::ZERO, clock),
-                sequence: SequenceWindow::new(id, SequenceMark::ZERO),
+
                 scarab_mark: StoredMark::new(ScarabTime::ZERO),
-                sequence_mark: StoredMark::new(SequenceMark::ZERO),
+
                 image: ScarabTime::ZERO,
                 clock_offset: 0,
                 latest_clock: ScarabTime::ZERO,
@@ -127,7 +125,7 @@ impl World {
             machines: (0..WORKER_COUNT).map(machine).collect(),
             next_id: WORKER_COUNT,
             last_ids: BTreeMap::new(),
-            last_numbers: BTreeMap::new(),
+
             issued_count: 0,
         }
     }
@@ -136,13 +134,13 @@ impl World {
         let index = self.dice.below(u64::from(WORKER_COUNT)) as usize;
         let machine = &mut self.machines[index];
         match self.dice.below(32) {
-            0..12 => self.issue(index),
-            12..17 => self.issue_numbers(index),
+            0..17 => self.issue(index),
+
             17..22 => self.now_ms += self.dice.below(3_000),
             22..25 => {
                 let is_power_failure = self.dice.one_in(2);
                 machine.scarab_mark.fail(is_power_failure, &mut self.dice);
-                machine.sequence_mark.fail(is_power_failure, &mut self.dice);
+
                 machine.start(self.now_ms);
             }
             25 => machine.clock_offset -= self.dice.below(20_000).cast_signed(),
@@ -155,8 +153,8 @@ impl World {
             28 => machine.clock_offset = 0,
             29 => machine.image = machine.scarab_mark.synced,
             30 => {
-                // A backup is restored. The worker detects it, and the operator reassigns
-                // its id.
+                // A backup is restored. The worker detects it, and the machine joins
+                // with a new id.
                 machine.id = worker(self.next_id);
                 self.next_id += 1;
                 machine.scarab_mark = StoredMark::new(machine.image);
@@ -223,26 +221,6 @@ impl World {
             Ok(SyncAction::None) => panic!("nothing to wait for, seed {}", self.seed),
             Err(ClockError::Ahead { .. }) if self.dice.one_in(2) => machine.scarab.accept_clock(),
             Err(_) => {}
-        }
-    }
-
-    fn issue_numbers(&mut self, index: usize) {
-        let machine = &mut self.machines[index];
-        let count_max = if self.dice.one_in(9) { 65_536 } else { 9 };
-        let count = 1 + self.dice.below(count_max);
-        if let Some(range) = machine.sequence.issue(size(count as u32)).unwrap() {
-            let numbers = range.numbers();
-            let last = self.last_numbers.insert(machine.id, numbers.end - 1);
-            let is_above = last.is_none_or(|last| numbers.start > last);
-            assert!(is_above, "{numbers:?} after {last:?}, seed {}", self.seed);
-            return;
-        }
-        let mark = machine.sequence.next_mark();
-        assert!(mark > machine.sequence_mark.synced, "seed {}", self.seed);
-        machine.sequence_mark.written = mark;
-        if !self.dice.one_in(4) {
-            machine.sequence_mark.synced = mark;
-            machine.sequence.on_durable(mark);
         }
     }
 

@@ -4,13 +4,18 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use futures::executor::block_on;
+use futures::future::BoxFuture;
 use pyralog_fixtures::journal_chain::Chain;
 use pyralog_kv::{Options, ReadError};
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
+use pyralog_pyramid::ArchiveRun;
+use pyralog_pyramid::{ArchiveDifference, CommandLog, Location, LogError};
 use pyralog_pyramid::{ArchivingError, Change, PartitionId, ProofScope, Pyramid};
 use pyralog_types::command::{Command, ErasedContent};
 use pyralog_types::storage::{Direction, History as _, KeyRange, RowVersion};
@@ -23,7 +28,7 @@ const ID: PartitionId = PartitionId::new(0);
 
 /// Database with random changes, and the folder of its archive.
 struct Tiered {
-    pyramid: Pyramid,
+    pyramid: Arc<Pyramid>,
     model: Model,
     dir: TempDir,
 }
@@ -38,7 +43,7 @@ impl Tiered {
         commit(&pyramid, ID, &mut model, first);
         run(&pyramid, ID, &mut model, command_count);
         Self {
-            pyramid,
+            pyramid: Arc::new(pyramid),
             model,
             dir,
         }
@@ -46,7 +51,7 @@ impl Tiered {
 
     fn restart(mut self) -> Self {
         drop(self.pyramid);
-        self.pyramid = open(&self.dir.path().join("rows"));
+        self.pyramid = Arc::new(open(&self.dir.path().join("rows")));
         self
     }
 
@@ -69,7 +74,14 @@ impl Tiered {
     ) -> Result<u64, ArchivingError> {
         let location = self.folder().to_str().unwrap().parse().unwrap();
         let before = LeafCount::new(before);
-        (self.pyramid).archive_history(ID, &location, before, is_canceled)
+        let mut run = ArchiveRun::new(location, before);
+        while !run.is_complete() {
+            if is_canceled() {
+                return Err(ArchivingError::Canceled);
+            }
+            self.pyramid.archive_step(ID, &mut run, is_canceled)?;
+        }
+        Ok(run.count())
     }
 
     fn archive(&self, before: u64) -> u64 {
@@ -310,11 +322,106 @@ fn canceled_archiving_leaves_no_file() {
     assert_eq!(tiered.files(), [] as [PathBuf; 0]);
 }
 
+/// Log of a member whose leadership the test controls.
+struct ScriptedLog {
+    pyramid: Weak<Pyramid>,
+    term: AtomicU64,
+    /// Whether the next change of the archive reaches only the next leader.
+    is_cut_off: AtomicBool,
+    /// Entry that this member has not applied.
+    uncommitted: Mutex<Option<Vec<u8>>>,
+}
+
+impl ScriptedLog {
+    fn of(tiered: &Tiered) -> Arc<Self> {
+        let log = Arc::new(Self {
+            pyramid: Arc::downgrade(&tiered.pyramid),
+            term: AtomicU64::new(1),
+            is_cut_off: AtomicBool::new(false),
+            uncommitted: Mutex::default(),
+        });
+        tiered.pyramid.set_log(log.clone());
+        log
+    }
+
+    fn apply(&self, entry: Vec<u8>) -> Vec<u8> {
+        self.pyramid
+            .upgrade()
+            .unwrap()
+            .apply(ID, &[entry], b"position")
+            .unwrap()
+            .remove(0)
+    }
+}
+
+impl CommandLog for ScriptedLog {
+    fn term(&self) -> Result<u64, LogError> {
+        Ok(self.term.load(SeqCst))
+    }
+
+    fn propose(&self, term: u64, entry: Vec<u8>) -> BoxFuture<'_, Result<Vec<u8>, LogError>> {
+        let mut uncommitted = self.uncommitted.lock().unwrap();
+        let result = if term != self.term.load(SeqCst) || uncommitted.is_some() {
+            Err(LogError::NotLeader)
+        } else if !entry.is_empty() && self.is_cut_off.swap(false, SeqCst) {
+            *uncommitted = Some(entry);
+            Err(LogError::OutcomeUnknown)
+        } else {
+            Ok(self.apply(entry))
+        };
+        Box::pin(std::future::ready(result))
+    }
+
+    fn check_archive<'a>(&'a self, _: &'a Location) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+}
+
 #[test]
-fn replicated_partition_refuses_to_archive() {
-    let tiered = Tiered::new(18, 100);
-    tiered.pyramid.set_position(ID, b"1").unwrap();
-    let refused = tiered.archive_with(tiered.version(), &mut || false);
-    assert_eq!(refused, Err(ArchivingError::Replicated));
-    assert!(!tiered.folder().exists());
+fn deposed_leader_keeps_a_file_that_its_successor_references() {
+    let mut tiered = Tiered::new(20, 300);
+    let (expected, erasure) = (changes(&tiered.pyramid), tiered.erasure());
+    let log = ScriptedLog::of(&tiered);
+    let mut cut_off = || {
+        log.is_cut_off.store(!tiered.files().is_empty(), SeqCst);
+        false
+    };
+    tiered
+        .archive_with(tiered.version(), &mut cut_off)
+        .unwrap_err();
+    tiered.pyramid.commit_blocking(ID, erasure).unwrap_err();
+    log.apply(log.uncommitted.lock().unwrap().take().unwrap());
+    assert_eq!(changes(&tiered.pyramid), expected);
+}
+
+#[test]
+fn reelected_leader_does_not_use_versions_that_it_read_in_an_earlier_term() {
+    let tiered = Tiered::new(21, 300);
+    let log = ScriptedLog::of(&tiered);
+    let mut reelect = || {
+        log.term.fetch_add(tiered.files().len() as u64, SeqCst);
+        false
+    };
+    assert_eq!(
+        tiered.archive_with(tiered.version(), &mut reelect),
+        Err(ArchivingError::Commit(LogError::NotLeader.into()))
+    );
+}
+
+#[test]
+fn comparison_finds_missing_and_unlisted_files() {
+    let tiered = Tiered::new(22, 100);
+    tiered.archive(tiered.version());
+    assert_eq!(
+        tiered.pyramid.compare_archive(ID),
+        Ok(ArchiveDifference::default())
+    );
+    let [listed] = tiered.files().try_into().unwrap();
+    let other = listed.with_file_name("other.parquet");
+    std::fs::rename(&listed, &other).unwrap();
+    let [missing, unlisted] = [listed, other].map(|path| [path.display().to_string()].into());
+    assert_eq!(
+        tiered.pyramid.compare_archive(ID),
+        Ok(ArchiveDifference { missing, unlisted })
+    );
 }

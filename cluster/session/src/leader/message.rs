@@ -2,6 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::LeafIndex;
+use pyralog_pyramid::ArchiveRun;
 use pyralog_pyramid::{LatestBits, SequenceState};
 use pyralog_sql::catalog::ObjectId;
 use pyralog_sql::{LockStrength, LockWait};
@@ -75,6 +76,8 @@ pub(crate) enum Operation {
     ScanLatestRecords,
     /// Calls [`pyralog_pyramid::Pyramid::prove_latest`].
     ProveLatestRecord(LeafIndex),
+    /// Calls [`pyralog_pyramid::Pyramid::archive_step`].
+    Archive(Box<ArchiveRun>),
 }
 
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
@@ -104,6 +107,7 @@ pub(crate) enum Output {
     ObjectId(ObjectId),
     IsComplete(bool),
     Latest(Option<Box<LatestBits>>),
+    Archive(Box<ArchiveRun>),
 }
 
 /// Result of taking or releasing locks.

@@ -14,6 +14,8 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::message::{LockRequest, LockResult, Operation, Output, Request, Response};
+use crate::archive::archiving_error;
+use crate::database::PARTITION;
 use crate::database::{Database, OpenError};
 use crate::locks::{LockError, LockOwner, LockScope, LockTable, LockTarget};
 use crate::sequences::{Sequences, next_unused_id};
@@ -148,6 +150,15 @@ impl LeaderService {
             Operation::Anchor => {
                 let anchored = self.cancelable(owner, database.anchor_requests().request());
                 anchored.await.ok_or_else(canceled)??;
+            }
+            Operation::Archive(mut run) => {
+                block_in_place(|| {
+                    database
+                        .pyramid()
+                        .archive_step(PARTITION, &mut run, &mut || false)
+                })
+                .map_err(archiving_error)?;
+                return Ok(Output::Archive(run));
             }
             Operation::ScanLatestRecords => {
                 return block_in_place(|| database.read_latest()).map(Output::IsComplete);

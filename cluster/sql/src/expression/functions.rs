@@ -83,6 +83,7 @@ pub(super) fn is_system_function(name: &str) -> bool {
         "prove_row",
         "publish_key",
         "row_security_active",
+        "scarab_id",
         "session_user",
         "set_config",
         "setval",

@@ -31,6 +31,7 @@ function publish_key() void v
 function prove(int8,_text) bytea v nullable
 function prove(int8,_text,bool) bytea v nullable
 function prove(int8,_text,bool,bool) bytea v nullable
+function scarab_id() int8 v
 function tree_head(int8,int8) bytea v";
 
 /// Code of a function.

@@ -77,7 +77,7 @@ pub enum DiskError {
         file: String,
     },
     /// This process may no longer write the file.
-    #[error("cannot write {file}: {cause}; restart the node to continue as a standby")]
+    #[error("cannot write {file}: {cause}")]
     TakenOver {
         /// The file.
         file: String,

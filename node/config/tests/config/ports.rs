@@ -86,7 +86,7 @@ fn port_offset_above_the_highest_port_is_rejected() {
         (
             u16::MAX,
             "rpc.listen with 26657, p2p.listen with 26656, metrics.listen with 60000, \
-             console.listen with 1317, database.listen with 25432, obelisk.listen with 7070",
+             console.listen with 1317, database.listen with 25432",
         ),
     ] {
         let mut loaded = load(&layers);

@@ -112,7 +112,12 @@ impl AbciThread {
         let batch = self.app.commit()?;
         let (height, rules) = (batch.block.header.height, self.app.ledger().rules().clone());
         log_rules(Some(&before), &rules, None);
-        update_metrics(&self.committer.metrics, &batch, &rules.validators.last);
+        update_metrics(
+            &self.committer.metrics,
+            &batch,
+            &rules.validators.last,
+            None,
+        );
         self.pool
             .update(MempoolUpdate::of_final(&batch, &rules))
             .await;

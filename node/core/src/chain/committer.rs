@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use pyralog_chain::{ProvableState, Rules};
+use pyralog_driver::DurableTip;
 use pyralog_driver::Event;
+use pyralog_failover::Tenure;
+use pyralog_primitives::block::Block;
 use pyralog_primitives::block::Header;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::state::{ChainState, StateKey};
@@ -13,11 +16,21 @@ use pyralog_primitives::{BlockCount, DurationMs, Height};
 use pyralog_store::{CommitError, PruneError, Store};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::mpsc;
+use tokio::sync::oneshot;
 
 use super::feed::{ChainHead, Feed};
 use super::halt::Halt;
 use super::snapshot_writer::SnapshotWriter;
 use crate::traces::TransactionTraces;
+
+/// Result of the ledger. Only a cluster has other ones than blocks.
+pub(crate) enum Commit {
+    Block(Box<CommitRequest>, Box<DurableTip>),
+    /// Best branch above the final blocks.
+    Branch(Vec<Arc<Block>>),
+    /// Begins a tenure. The reply says whether this member has all blocks of earlier ones.
+    Barrier(Tenure, oneshot::Sender<bool>),
+}
 
 /// A final block that is not yet durable.
 pub(crate) struct CommitRequest {
@@ -55,13 +68,13 @@ impl Committer {
     /// Commits blocks until the channel closes, and reports each to the driver. Queued blocks are committed first.
     pub(crate) fn run(
         mut self,
-        mut blocks: mpsc::Receiver<CommitRequest>,
+        mut blocks: mpsc::Receiver<Commit>,
         events: &mpsc::Sender<Event>,
     ) -> Result<(), Halt> {
         self.finish_pruning()?;
-        while let Some(block) = blocks.blocking_recv() {
+        while let Some(Commit::Block(block, _)) = blocks.blocking_recv() {
             let height = block.batch.block.header.height;
-            self.commit(block)?;
+            self.commit(*block)?;
             // The receiver is gone once the driver has stopped.
             let _ = events.blocking_send(Event::Durable(height));
             self.prune(height)?;
@@ -145,7 +158,7 @@ impl Committer {
     }
 
     /// Completes the pruning that a killed node left unfinished after a commit.
-    fn finish_pruning(&self) -> Result<(), Halt> {
+    pub(super) fn finish_pruning(&self) -> Result<(), Halt> {
         let oldest = self.store.oldest();
         match self.prune_height(self.feed.head().height) {
             None => Ok(()),

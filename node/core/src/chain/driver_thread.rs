@@ -3,22 +3,35 @@
 //! Invariants:
 //! - commands of the driver are executed in order;
 //! - the thread never waits for the ledger, the disk of the store or a peer: their
-//!   results arrive as events. It does wait for a [remote signer](super::signer).
+//!   results arrive as events. It does wait for a [remote signer](super::signer), and for a
+//!   [takeover](super::duty).
 
+use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use pyralog_consensus::Engine;
-use pyralog_driver::{Driver, DriverCommand, Event, NetworkMessage, Now, Recipients, Signer};
-use pyralog_p2p::{Channel, Network};
+use pyralog_driver::block_sync::SyncMessage;
+use pyralog_driver::{
+    Driver, DriverCommand, EngineSwitch, Event, HeightContext, NetworkMessage, Now, Recipients,
+    Settings, Signer,
+};
+use pyralog_driver::{STATUS_INTERVAL, Standby};
+use pyralog_failover::{NetworkGroups, Tenure};
+use pyralog_p2p::{Channel, Network, PeerId};
+use pyralog_primitives::Height;
 use pyralog_primitives::block::Block;
 use pyralog_safety::disk::Disk;
 use pyralog_telemetry::metrics::Metrics;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::MissedTickBehavior;
 
 use super::block_server::{BlockRequest, BlockResponse, BlockServer, Content};
 use super::channels::Channels;
 use super::clock::Clock;
+use super::duty::{Duty, OpenDuty};
 use super::execution::ExecutionTask;
 use super::feed::Feed;
 use super::halt::Halt;
@@ -35,11 +48,61 @@ const BATCH_COUNT_MAX: usize = 256;
 /// vote. Too high: a power failure that also corrupts a log loses more of the guard.
 const IDLE_DELAY: Duration = Duration::from_millis(2);
 
+/// Pause after a takeover that the ledger has not completed. Too low: CPU time while the node stops. Too high: the
+/// next takeover comes later.
+const RESUME_RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Driver with its first commands.
+pub(super) type Started<E, S, D> = (Driver<E, S, D>, Vec<DriverCommand>);
+
+/// Drivers that a thread runs.
+pub(super) enum Drivers<E, S, D> {
+    One(Box<Started<E, S, D>>),
+    /// One in each tenure of a member.
+    InTurn(Box<NetworkGroups>, OpenDuty<E, S, D>),
+}
+
+/// Parts that all drivers of a node share.
+pub(super) struct DriverFactory<E> {
+    pub(super) settings: Settings,
+    pub(super) engine_switch: EngineSwitch<E>,
+    pub(super) clock: Clock,
+}
+
+impl<E: Engine> DriverFactory<E> {
+    /// Starts a driver.
+    pub(super) fn start<S: Signer, D: Disk>(
+        &self,
+        duty: Duty<E, S, D>,
+        next: HeightContext,
+    ) -> Result<Started<E, S, D>, pyralog_driver::Halt> {
+        let now = Now {
+            tick: self.clock.tick(),
+            time: Clock::now(),
+        };
+        let (mut driver, first) = Driver::start(
+            self.settings,
+            duty.engine,
+            duty.signer,
+            duty.logs,
+            next,
+            now,
+        )?;
+        driver.set_engine_switch(self.engine_switch);
+
+        Ok((driver, first))
+    }
+}
+
 /// A driver with its environment.
-pub(crate) struct DriverThread<E, S, D, N> {
-    pub(crate) driver: Driver<E, S, D>,
-    /// Commands that the driver returned at its start.
-    pub(crate) startup_commands: Vec<DriverCommand>,
+pub(crate) struct DriverThread<E, N> {
+    pub(super) factory: DriverFactory<E>,
+    /// Set while another member of the cluster runs the driver.
+    pub(super) is_standby: Arc<AtomicBool>,
+    /// Set in a cluster, where readers see only what is replicated.
+    pub(super) is_member: bool,
+    /// Connected peers with the last height that each has announced, for the next driver.
+    pub(super) peers: BTreeMap<PeerId, Option<Height>>,
     /// `None` for a node without peers.
     pub(crate) network: Option<Channels<N>>,
     pub(super) proposal_delay: ProposalDelay,
@@ -66,22 +129,181 @@ pub(crate) struct DriverInputs {
     pub(crate) stop: watch::Receiver<bool>,
 }
 
-impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
+impl<E: Engine, N: Network> DriverThread<E, N> {
     /// Runs until `stop` is set or an error occurs.
-    pub(crate) async fn run(mut self, mut inputs: DriverInputs) -> Result<(), Halt> {
-        self.update_sync_status();
-        let first = std::mem::take(&mut self.startup_commands);
+    pub(super) async fn run<S: Signer, D: Disk>(
+        mut self,
+        drivers: Drivers<E, S, D>,
+        mut inputs: DriverInputs,
+    ) -> Result<(), Halt> {
+        let (groups, mut open) = match drivers {
+            Drivers::One(started) => {
+                return self
+                    .run_driver(*started, &mut inputs, std::future::pending())
+                    .await;
+            }
+            Drivers::InTurn(groups, open) => (groups, open),
+        };
+        while let Some(tenure) = self.stand_by(&groups, &mut inputs).await {
+            match self
+                .run_tenure(&groups, tenure, &mut open, &mut inputs)
+                .await
+            {
+                Err(Halt::Driver(halt)) if halt.is_taken_over() => tracing::debug!("{halt}"),
+                ended => ended?,
+            }
+            if !self.is_standby.swap(true, Ordering::Relaxed) && !*inputs.stop.borrow() {
+                tracing::info!("this member stands by: another one is active");
+            }
+            self.proposal_delay.cancel();
+            if let Some(miner) = &self.miner {
+                miner.set_block(None);
+            }
+            self.submit_work(ExecutionTask::Suspend).await;
+        }
+        Ok(())
+    }
+
+    /// Serves the peers until this member becomes active. Returns `None` if the node stops.
+    async fn stand_by(
+        &mut self,
+        groups: &NetworkGroups,
+        inputs: &mut DriverInputs,
+    ) -> Option<Tenure> {
+        let (mut standby, mut tenure, height) =
+            (Standby::default(), groups.tenure(), self.feed.head().height);
+        if self
+            .syncing
+            .update(height.next().unwrap_or(height), height, false)
+        {
+            self.metrics.blocksync.set_syncing(false);
+        }
+        let mut status = tokio::time::interval(Duration::from_millis(STATUS_INTERVAL.get()));
+        status.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut batch: Vec<_> = self.peers.keys().copied().map(Event::Connected).collect();
+        loop {
+            let (now, height) = (self.clock.tick(), self.feed.head().height);
+            let commands = batch
+                .drain(..)
+                .filter_map(|event| standby.handle(now, height, event))
+                .collect();
+            self.execute_commands(commands).await;
+            tokio::select! {
+                biased;
+                _ = inputs.stop.wait_for(|stop| *stop) => return None,
+                tenure = tenure.wait_for(Option::is_some) => return *tenure.ok()?,
+                _ = status.tick() => self.send_status(),
+                Some(event) = inputs.events.recv() => batch.push(event),
+                Some(served) = inputs.block_responses.recv() => batch.push(self.send_block_response(served)),
+                event = next(&mut self.network) => match event {
+                    Some((channel, event)) => self.receive(channel, event, &mut batch),
+                    None => self.network = None,
+                },
+            }
+            self.observe(&batch);
+        }
+    }
+
+    fn send_status(&self) {
+        self.send(
+            Recipients::All,
+            &SyncMessage::Status {
+                height: self.feed.head().height,
+            }
+            .into(),
+        );
+    }
+
+    /// Takes over from the last active member, and runs a driver until the tenure ends.
+    async fn run_tenure<S: Signer, D: Disk>(
+        &mut self,
+        groups: &NetworkGroups,
+        tenure: Tenure,
+        open: &mut OpenDuty<E, S, D>,
+        inputs: &mut DriverInputs,
+    ) -> Result<(), Halt> {
+        let Some(next) = self.resume_ledger(tenure, inputs).await else {
+            // The ledger may have stopped, and then the node does.
+            tokio::time::sleep(RESUME_RETRY_INTERVAL).await;
+            return Ok(());
+        };
+        let Some(duty) = open(&next.consensus, tenure)? else {
+            return Ok(());
+        };
+        let (height, signs) = (next.height, duty.signer.is_some());
+        let mut started = self.factory.start(duty, next)?;
+        started.0.on_takeover();
+        self.is_standby.store(false, Ordering::Relaxed);
+        if signs {
+            tracing::info!(term = tenure.term, %height, "this member signs for the validator");
+        } else {
+            tracing::info!(term = tenure.term, %height, "this member follows the network for its cluster");
+        }
+        let mut current = groups.tenure();
+        let ended = async move { drop(current.wait_for(|current| *current != Some(tenure)).await) };
+        self.run_driver(started, inputs, ended).await
+    }
+
+    /// Waits until the ledger continues after the last block of the cluster. Discards the results for earlier drivers.
+    async fn resume_ledger(
+        &mut self,
+        tenure: Tenure,
+        inputs: &mut DriverInputs,
+    ) -> Option<HeightContext> {
+        let (sender, resumed) = oneshot::channel();
+        let work = self.work.clone();
+        let mut resumed = pin!(async move {
+            work.send(ExecutionTask::Resume(tenure, sender))
+                .await
+                .ok()?;
+            resumed.await.ok()
+        });
+        let next = loop {
+            tokio::select! {
+                next = &mut resumed => break next,
+                Some(event) = inputs.events.recv() => self.observe(&[event]),
+            }
+        };
+        // The ledger has sent all its events by now. Later ones answer requests that the next driver does not know.
+        while let Ok(event) = inputs.events.try_recv() {
+            self.observe(&[event]);
+        }
+        next
+    }
+
+    /// Runs a driver until `stop` is set, `ended` completes, or an error occurs.
+    async fn run_driver<S: Signer, D: Disk>(
+        &mut self,
+        started: Started<E, S, D>,
+        inputs: &mut DriverInputs,
+        ended: impl Future<Output = ()>,
+    ) -> Result<(), Halt> {
+        let ((mut driver, first), mut ended) = (started, pin!(ended));
+        self.update_sync_status(&driver);
         self.execute_commands(first).await;
-        if self.pool.has_pending() {
-            self.step_driver(vec![Event::TransactionPending]).await?;
+        let mut known: Vec<_> = self
+            .pool
+            .has_pending()
+            .then_some(Event::TransactionPending)
+            .into_iter()
+            .collect();
+        for (&from, height) in &self.peers {
+            known.push(Event::Connected(from));
+            known.extend(height.map(|height| Event::Received {
+                from,
+                message: Box::new(SyncMessage::Status { height }.into()),
+            }));
+        }
+        if !known.is_empty() {
+            self.step_driver(&mut driver, known).await?;
         }
         let mut idle_at = Some(Instant::now() + IDLE_DELAY);
         loop {
             if idle_at.take_if(|at| *at <= Instant::now()).is_some() {
-                self.driver.sync_guard()?;
+                driver.sync_guard()?;
             }
             let mut batch = Vec::new();
-            let due = sleep(self.driver.next_wake().map(|at| self.clock.until(at)));
+            let due = sleep(driver.next_wake().map(|at| self.clock.until(at)));
             let until = |at: Instant| at.saturating_duration_since(Instant::now());
             let idle = sleep(idle_at.map(until));
             let build = sleep(self.proposal_delay.next_wake().map(until));
@@ -89,6 +311,7 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                 biased;
                 // Also completes if the sender is dropped.
                 _ = inputs.stop.wait_for(|stop| *stop) => return Ok(()),
+                () = &mut ended => return Ok(()),
                 event = inputs.events.recv() => match event {
                     Some(event) => batch.push(event),
                     None => return Ok(()),
@@ -105,8 +328,8 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                 () = due => {}
                 () = idle => continue,
             }
-            self.receive_ready(&mut inputs, &mut batch);
-            self.step_driver(batch).await?;
+            self.receive_ready(inputs, &mut batch);
+            self.step_driver(&mut driver, batch).await?;
             self.build_if_due().await;
             idle_at = Some(Instant::now() + IDLE_DELAY);
         }
@@ -135,32 +358,52 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
         Event::Served { to, bytes }
     }
 
-    /// Passes events to the driver and executes its commands.
-    async fn step_driver(&mut self, mut batch: Vec<Event>) -> Result<(), Halt> {
-        for event in &batch {
+    /// Keeps the state that outlasts a driver up to date.
+    fn observe(&mut self, batch: &[Event]) {
+        for event in batch {
             match event {
                 Event::Verified(_) => self.verifier.on_verified(),
-                Event::Disconnected(peer) => self.block_server.on_disconnected(*peer),
+                Event::Connected(peer) => drop(self.peers.insert(*peer, None)),
+                Event::Disconnected(peer) => {
+                    self.peers.remove(peer);
+                    self.block_server.on_disconnected(*peer);
+                }
+                Event::Received { from, message } => {
+                    if let NetworkMessage::Sync(SyncMessage::Status { height }) = **message {
+                        self.peers
+                            .entry(*from)
+                            .and_modify(|known| *known = Some(height));
+                    }
+                }
                 _ => {}
             }
         }
+    }
+
+    /// Passes events to the driver and executes its commands.
+    async fn step_driver<S: Signer, D: Disk>(
+        &mut self,
+        driver: &mut Driver<E, S, D>,
+        mut batch: Vec<Event>,
+    ) -> Result<(), Halt> {
+        self.observe(&batch);
         loop {
             let now = Now {
                 tick: self.clock.tick(),
                 time: Clock::now(),
             };
-            let commands = self.driver.handle(now, std::mem::take(&mut batch))?;
+            let commands = driver.handle(now, std::mem::take(&mut batch))?;
             self.execute_commands(commands).await;
-            if !self.driver.is_waiting_for_disk() {
+            if !driver.is_waiting_for_disk() {
                 break;
             }
         }
-        self.update_sync_status();
+        self.update_sync_status(driver);
         Ok(())
     }
 
-    fn update_sync_status(&self) {
-        let (driver, is_syncing) = (&self.driver, self.driver.is_syncing());
+    fn update_sync_status<S: Signer, D: Disk>(&self, driver: &Driver<E, S, D>) {
+        let is_syncing = driver.is_syncing();
         let (next, target) = (driver.height(), driver.highest_known_height());
         if self.syncing.update(next, target, is_syncing) {
             self.metrics.blocksync.set_syncing(is_syncing);
@@ -236,7 +479,9 @@ impl<E: Engine, S: Signer, D: Disk, N: Network> DriverThread<E, S, D, N> {
                 DriverCommand::PublishBranch(blocks) => {
                     self.submit_work(ExecutionTask::FollowHead(blocks.clone()))
                         .await;
-                    self.feed.publish_branch(blocks);
+                    if !self.is_member {
+                        self.feed.publish_branch(blocks);
+                    }
                 }
                 DriverCommand::AddOwnVote(vote) => {
                     self.submit_work(ExecutionTask::AddOwnVote(vote)).await;

@@ -7,7 +7,8 @@ use pyralog_abci::ExternalApp;
 use pyralog_chain::abci::app_transaction;
 use pyralog_chain::mempool::EvictionReason;
 use pyralog_chain::{Application, CheckError, FullBlock, PendingTransactions};
-use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock};
+use pyralog_driver::{BlockTemplate, Event, Executor, FinalizedBlock, HeightContext};
+use pyralog_failover::Tenure;
 use pyralog_forks::Draft;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -19,14 +20,15 @@ use pyralog_primitives::write_set::CommitBatch;
 use pyralog_primitives::{Address, BlockId, ByteCount, Height, VotingPower};
 use pyralog_store::replica::DurableState;
 use pyralog_telemetry::metrics::Metrics;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::clock::Clock;
-use super::committer::CommitRequest;
+use super::committer::{Commit, CommitRequest};
 use super::feed::Feed;
 use super::halt::Halt;
 use super::membership::{check_upgrade, log_rules};
 use super::proposal_delay::BuildRequest;
+use super::replication::LedgerLink;
 use crate::pool::{MempoolUpdate, PoolHandle};
 
 /// Maximum size of the transactions that an ABCI application may reject for one block, in blocks. Too low: rejected
@@ -56,6 +58,10 @@ pub(crate) enum ExecutionTask {
         body: FullBlock,
         certificate: Certificate,
     },
+    /// Ends a tenure. The ledger then follows the blocks of other members.
+    Suspend,
+    /// Begins a tenure, and returns the input of its first height, unless it has ended.
+    Resume(Tenure, oneshot::Sender<HeightContext>),
 }
 
 /// The ledger, on a separate thread so that voting continues during execution.
@@ -78,39 +84,94 @@ pub(crate) struct Execution {
     pub(crate) metrics: Arc<Metrics>,
     /// Event queue of the driver.
     pub(crate) events: mpsc::Sender<Event>,
-    pub(crate) commits: mpsc::Sender<CommitRequest>,
+    pub(crate) commits: mpsc::Sender<Commit>,
+    /// `None` outside of a cluster.
+    pub(super) link: Option<LedgerLink>,
 }
 
 impl Execution {
     /// Processes work until the channel closes.
     pub(crate) async fn run(mut self, mut work: mpsc::Receiver<ExecutionTask>) -> Result<(), Halt> {
-        while let Some(work) = work.recv().await {
-            self.executor.commit(self.feed.head().height);
-            let event = match work {
-                ExecutionTask::Build(request) => self.build(request).await?,
-                ExecutionTask::AddOwnVote(vote) => {
-                    self.executor.add_vote(vote);
-                    continue;
-                }
-                ExecutionTask::FollowHead(branch) => {
-                    self.follow_head(&branch).await?;
-                    continue;
-                }
-                ExecutionTask::Check(body) => self.check(&body).await?,
-                ExecutionTask::BuildUnsealed { draft, evidence } => {
-                    self.build_unsealed(&draft, evidence).await?
-                }
-                ExecutionTask::CheckBranch { ancestors, body } => {
-                    self.check_branch(&ancestors, &body)?
-                }
-                ExecutionTask::Finalize { body, certificate } => {
-                    self.finalize(&body, certificate).await?;
-                    continue;
-                }
+        let Some(LedgerLink { is_stale, tip }) = &self.link else {
+            while let Some(task) = work.recv().await {
+                self.execute(task).await?;
+            }
+            return Ok(());
+        };
+        let (is_stale, mut tip) = (Arc::clone(is_stale), tip.clone());
+        loop {
+            let task = tokio::select! {
+                task = work.recv() => match task {
+                    Some(task) => Some(task),
+                    None => return Ok(()),
+                },
+                Ok(()) = tip.changed() => None,
             };
-            // The receiver is gone once the driver has stopped.
-            let _ = self.events.send(event).await;
+            if let Some(ExecutionTask::Resume(tenure, reply)) = task {
+                if self.replicate_barrier(tenure).await {
+                    let mut is_stale = is_stale.lock().await;
+                    self.executor.reset(tip.borrow().clone());
+                    *is_stale = false;
+                    // The receiver is gone once the driver has stopped.
+                    let _ = reply.send(self.executor.next_height_context());
+                }
+                continue;
+            }
+            let mut is_stale = is_stale.lock().await;
+            if let Some(ExecutionTask::Suspend) = task {
+                *is_stale = true;
+                self.followed.clear();
+                self.pool.follow_head(0, Vec::new()).await;
+            }
+            match task {
+                // Also frees the state tree of an old block.
+                _ if *is_stale => self.executor.reset(tip.borrow().clone()),
+                Some(task) => self.execute(task).await?,
+                None => {}
+            }
         }
+    }
+
+    /// Waits until this member has all blocks of earlier tenures. Returns `false` if this one ends first.
+    async fn replicate_barrier(&self, tenure: Tenure) -> bool {
+        let (reply, is_applied) = oneshot::channel();
+        self.commits
+            .send(Commit::Barrier(tenure, reply))
+            .await
+            .is_ok()
+            && is_applied.await == Ok(true)
+    }
+
+    async fn execute(&mut self, task: ExecutionTask) -> Result<(), Halt> {
+        self.executor.commit(self.feed.head().height);
+        let event = match task {
+            ExecutionTask::Build(request) => self.build(request).await?,
+            ExecutionTask::AddOwnVote(vote) => {
+                self.executor.add_vote(vote);
+                return Ok(());
+            }
+            ExecutionTask::FollowHead(branch) => {
+                self.follow_head(&branch).await?;
+                if self.link.is_some() {
+                    // If the replicator has stopped, it has reported the error.
+                    let _ = self.commits.send(Commit::Branch(branch)).await;
+                }
+                return Ok(());
+            }
+            ExecutionTask::Check(body) => self.check(&body).await?,
+            ExecutionTask::BuildUnsealed { draft, evidence } => {
+                self.build_unsealed(&draft, evidence).await?
+            }
+            ExecutionTask::CheckBranch { ancestors, body } => {
+                self.check_branch(&ancestors, &body)?
+            }
+            ExecutionTask::Finalize { body, certificate } => {
+                return self.finalize(&body, certificate).await;
+            }
+            ExecutionTask::Suspend | ExecutionTask::Resume(..) => return Ok(()),
+        };
+        // The receiver is gone once the driver has stopped.
+        let _ = self.events.send(event).await;
         Ok(())
     }
 
@@ -352,13 +413,7 @@ impl Execution {
             next,
         } = finalized.map_err(Halt::Finalize)?;
         log_rules(Some(&rules_before), &rules, self.proposer);
-        update_metrics(&self.metrics, &batch, &rules.validators.last);
-        let own = self
-            .proposer
-            .and_then(|address| rules.validators.last.find(&address));
-        let vote = own.zip(batch.certificate.signers());
-        let is_missed = vote.is_some_and(|(own, signers)| !signers.contains(own));
-        self.metrics.consensus.observe_own_vote(is_missed);
+        update_metrics(&self.metrics, &batch, &rules.validators.last, self.proposer);
         let height = batch.block.header.height;
         // Update the mempool before the next block is built from it.
         self.pool
@@ -385,11 +440,14 @@ impl Execution {
         // If the committer has stopped, it has reported the error.
         let _ = self
             .commits
-            .send(CommitRequest {
-                batch,
-                provable,
-                rules,
-            })
+            .send(Commit::Block(
+                Box::new(CommitRequest {
+                    batch,
+                    provable,
+                    rules,
+                }),
+                Box::new(self.executor.tip()),
+            ))
             .await;
         if self.app.is_some() {
             self.commit_app(height).await?;
@@ -416,7 +474,18 @@ impl Execution {
 }
 
 /// Sets the metrics of a final block.
-pub(super) fn update_metrics(metrics: &Metrics, batch: &CommitBatch, validators: &ValidatorSet) {
+pub(super) fn update_metrics(
+    metrics: &Metrics,
+    batch: &CommitBatch,
+    validators: &ValidatorSet,
+    own: Option<Address>,
+) {
+    let vote = own
+        .and_then(|address| validators.find(&address))
+        .zip(batch.certificate.signers());
+    metrics
+        .consensus
+        .observe_own_vote(vote.is_some_and(|(own, signers)| !signers.contains(own)));
     let header = &batch.block.header;
     let consensus = &metrics.consensus;
     consensus.set_height(header.height);

@@ -5,6 +5,7 @@ use pyralog_chain::CheckError;
 use pyralog_driver::{BuildError, FinalizeError, SignError};
 use pyralog_genesis::RULES_VERSION_MAX;
 use pyralog_kv::{ReadError, StoreStopped};
+use pyralog_primitives::Height;
 use pyralog_primitives::governance::{Release, Upgrade};
 use pyralog_store::{CommitError, PruneError};
 
@@ -36,6 +37,18 @@ pub enum Halt {
     /// The driver could not write its log or the signing guard.
     #[error(transparent)]
     Driver(#[from] pyralog_driver::Halt),
+    /// The replicated files of the validator cannot be used.
+    #[error("cannot take over the validator: {0}")]
+    Takeover(Box<super::ConsensusDataError>),
+    /// A block from another member does not fit the store.
+    #[error(
+        "the next block of the cluster does not follow from the state of this member at height {head}; if all members \
+    run the same version, remove this one with pyralog cluster remove, and join with an empty directory"
+    )]
+    ForeignBlock {
+        /// Height of the store.
+        head: Height,
+    },
     /// The mempool could not read the state.
     #[error("cannot read the state: {0}")]
     Read(String),
@@ -82,10 +95,9 @@ impl Halt {
     /// Returns the exit code for this error.
     pub fn exit_code(&self) -> Exit {
         match self {
-            // The service manager restarts the node, which then stands by.
-            Self::Driver(halt) if halt.is_taken_over() => Exit::Runtime,
             // The service manager must not restart the node.
             Self::Upgrade { .. }
+            | Self::Takeover(_)
             | Self::UnknownRules(_)
             | Self::App(AppError::WrongName { .. })
             | Self::Driver(
@@ -113,6 +125,7 @@ impl Halt {
             }) => Exit::Io,
             // A restart would fail in the same way.
             Self::Commit(_)
+            | Self::ForeignBlock { .. }
             | Self::Build(_)
             | Self::Finalize(_)
             | Self::App(_)

@@ -65,6 +65,11 @@ impl ProposalDelay {
         self.request.take_if(|_| is_due)
     }
 
+    /// Drops the request of a driver that has ended.
+    pub(super) fn cancel(&mut self) {
+        self.request = None;
+    }
+
     /// Returns the time at which the delay of the request ends.
     pub(super) fn next_wake(&self) -> Option<Instant> {
         self.until.filter(|_| self.request.is_some())

@@ -396,7 +396,10 @@ impl PoolThread {
             ChainRequest::Update(block) => self.on_final(block)?,
             ChainRequest::FollowHead { kept_count, added } => {
                 let added: Vec<_> = added.into_iter().map(Arc::new).collect();
-                let abandoned = self.accounts.branch.split_off(kept_count);
+                let abandoned = self
+                    .accounts
+                    .branch
+                    .split_off(kept_count.min(self.accounts.branch.len()));
                 self.accounts.branch.extend_from_slice(&added);
                 self.move_head(&abandoned, &added)?;
             }
@@ -440,12 +443,17 @@ impl PoolThread {
     }
 
     fn on_final(&mut self, update: MempoolUpdate) -> Result<(), Halt> {
-        (self.final_height, self.final_base_fee) = (update.block.header.height, update.base_fee);
-        self.accounts.add(
-            self.final_height,
-            update.included.len(),
-            Arc::clone(&update.writes),
-        );
+        // After a takeover in a cluster, the blocks that were not durable become final again.
+        let is_new = update.block.header.height > self.final_height;
+        if is_new {
+            (self.final_height, self.final_base_fee) =
+                (update.block.header.height, update.base_fee);
+            self.accounts.add(
+                self.final_height,
+                update.included.len(),
+                Arc::clone(&update.writes),
+            );
+        }
         let branch = &mut self.accounts.branch;
         if branch
             .first()
@@ -455,7 +463,7 @@ impl PoolThread {
             return Ok(());
         }
         let abandoned = std::mem::take(branch);
-        self.move_head(&abandoned, &[Arc::new(update)])
+        self.move_head(&abandoned, is_new.then(|| Arc::new(update)).as_slice())
     }
 
     /// Updates the mempool to the accounts, which have changed by these blocks.

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::block_sync::SyncMessage;
+use crate::peers::SERVED_BYTES_MIN;
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Ed25519, Engine, Tick};
 use pyralog_forks::{Draft, Effect, ForkEngine, Input, Message, Record};
@@ -18,7 +19,6 @@ use pyralog_primitives::{BlockId, DurationMs, Height};
 use pyralog_safety::disk::Disk;
 use pyralog_safety::wal::WalError;
 
-use super::sync::SERVED_BYTES_MIN;
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Violation, Warning};
 use crate::events::{DriverCommand, Recipients};

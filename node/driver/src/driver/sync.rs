@@ -20,10 +20,6 @@ use crate::signer::Signer;
 /// blocks that are being decided anyway are sent twice. Too high: a node that missed a
 /// vote stands still for longer.
 const SYNC_DELAY: DurationMs = DurationMs::new(150);
-/// Minimum cost of a response with final blocks in the budget of a peer. Too low: one
-/// peer keeps the disk busy. Too high: a syncing node has to wait.
-pub(super) const SERVED_BYTES_MIN: u64 = 512 * 1024;
-
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
     /// Handles a message about final blocks.
     pub(super) fn on_sync_message(
@@ -67,25 +63,17 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         from: Height,
         count: BlockCount,
     ) {
-        if !self.peers.try_charge_request(to, self.now.tick) {
+        if !self.peers.try_charge_blocks(to, self.now.tick) {
             self.send(Recipients::Peer(to), SyncMessage::Busy { request });
             return;
         }
-        self.peers
-            .charge_response(to, SERVED_BYTES_MIN, self.now.tick);
+
         self.commands.push(DriverCommand::Serve {
             to,
             request,
             from,
             count,
         });
-    }
-
-    /// Charges a response with final blocks to the peer's budget. Its length is known
-    /// only once it was sent.
-    pub(super) fn on_served(&mut self, to: PeerId, bytes: ByteCount) {
-        let more = bytes.get().saturating_sub(SERVED_BYTES_MIN);
-        self.peers.charge_response(to, more, self.now.tick);
     }
 
     fn on_final_blocks(&mut self, from: PeerId, request: RequestId, blocks: Vec<u8>) {

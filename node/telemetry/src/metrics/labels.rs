@@ -10,6 +10,12 @@ pub(super) struct ReasonLabel {
     pub(super) reason: &'static str,
 }
 
+/// Raft group.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct GroupLabel {
+    pub(super) group: &'static str,
+}
+
 /// RPC method.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct MethodLabel {

@@ -177,6 +177,8 @@ fn sample_metrics() -> Metrics {
     metrics.store.set_free(ByteCount::new(1 << 40));
     metrics.store.set_durable_height(Height::new(8));
     metrics.store.set_oldest_height(Height::new(2));
+    metrics.cluster.set_progress("chain", true, 7);
+    metrics.cluster.set_voters("chain", 3, 2);
     metrics.mempool.set_size(5);
     metrics.mempool.set_bytes(ByteCount::new(1_000));
     metrics.mempool.set_waiting(6);

@@ -29,9 +29,9 @@ const ADDRESSES_PER_PEER_MAX: usize = 4;
 const UNVERIFIED_PER_SUBNET_MAX: usize = 64;
 
 /// Maximum number of nodes that count as those of one validator. Too low: a validator
-/// that moves to another machine is treated like any other peer there. Too high: a faulty
+/// on several machines is treated like any other peer on some. Too high: a faulty
 /// validator signs proofs for many nodes, and all of them are exempt from the limits.
-const NODES_PER_VALIDATOR_MAX: usize = 4;
+const NODES_PER_VALIDATOR_MAX: usize = 5;
 
 /// Retry delay after the first failure.
 const RETRY_DELAY_MIN_MS: u64 = 1_000;

@@ -1,5 +1,6 @@
 """Verification of `PYRROW` files: column → record → record log → anchor on the chain."""
 
+import re
 from collections import deque
 from dataclasses import dataclass, replace
 from typing import Any, Literal
@@ -27,6 +28,8 @@ _CHUNK_BITS = 2_048
 
 _LABEL = "(?s).+"
 _COLUMN = c.struct({"name": c.text(_LABEL, 63), "type": c.text(_LABEL, 160), "key_position": c.u16})
+# End of the name of a journal that continues another one after a restore.
+_FORK = re.compile(r"\.[0-9a-f]{4}\.(0|[0-9a-f]{4})\.(0|[1-9][0-9]*)\Z")
 _SCHEMA = c.struct(
     {
         "cluster": codecs.Hash,
@@ -132,8 +135,9 @@ def verify_row_proof(proof: Any, trust: TrustAnchor) -> ProvedRow:
     schemas = dict(zip(hashes, proof["schemas"], strict=True))
     _check(is_ascending(anchor.count for anchor in anchors), "the anchors are out of order")
     _check(is_ascending(hashes) and all(map(_is_valid_schema, schemas.values())), "a schema is invalid or out of order")
-    journals = {anchor.journal for anchor in anchors} | {"database." + s["cluster"][:32] for s in schemas.values()}
-    _check(len(journals) == 1, "the anchors and schemas are not of one database")
+    journals = {anchor.journal for anchor in anchors}
+    first = {_FORK.sub("", name) for name in journals} | {"database." + s["cluster"][:32] for s in schemas.values()}
+    _check(len(journals) == len(first) == 1, "the anchors and schemas are not of one database")
 
     latest = proof["latest"]
     records = proof["records"] + ([latest["commitment"]] if latest else [])

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use pyralog_kit::proxy::Proxies;
-use pyralog_members::{JoinToken, MemberDir};
+use pyralog_members::JoinToken;
 use tokio::runtime::Runtime;
 
 use crate::shell::{Shell, database_args, lock_process_spawn, words};
@@ -210,7 +210,7 @@ impl Cluster {
         let dir = Self::dir(member);
         let run = self
             .shell
-            .run(&["cluster", "status", &dir, "--output", "json"]);
+            .run(&["cluster", "status", "--data-dir", &dir, "--output", "json"]);
         let view: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
         let members = view["members"].as_array().unwrap().iter();
         let members = members.map(|member| Listed {
@@ -238,10 +238,13 @@ impl Cluster {
         let own = unused_addresses(2);
         let added = self.members.len();
         let addresses = format!("{},{}", own[0], own[1]);
-        let (from, dir) = (Self::dir(through), Self::dir(added));
-        let args = ["cluster", "add", &from, &dir, "--member", &addresses];
-        let run = self.shell.run(&args);
-        assert_eq!(run.stdout, format!("member {}\n", added + 1), "{run:?}");
+        let token = self
+            .shell
+            .run(&["cluster", "token", "--data-dir", &Self::dir(through)])
+            .stdout;
+        self.settings.resize(added, String::new());
+        self.settings
+            .push(format!("--join {token} --member {addresses}"));
         self.ports.push(own[0].port());
         self.members.push(None);
         self.start_member(added);
@@ -259,7 +262,7 @@ impl Cluster {
         let number = (member + 1).to_string();
         let run = self
             .shell
-            .run(&["cluster", "drain", &Self::dir(0), &number]);
+            .run(&["cluster", "drain", "--data-dir", &Self::dir(0), &number]);
         if run.code != 0 {
             return Err(run.stderr);
         }
@@ -270,7 +273,13 @@ impl Cluster {
 
     fn remove(&mut self, through: usize, member: usize) {
         let number = (member + 1).to_string();
-        let args = ["cluster", "remove", &Self::dir(through), &number];
+        let args = [
+            "cluster",
+            "remove",
+            "--data-dir",
+            &Self::dir(through),
+            &number,
+        ];
         let run = self.shell.run(&args);
         assert_eq!(run.code, 0, "{run:?}");
     }
@@ -285,7 +294,7 @@ fn lost_member_is_replaced() {
     // Only one of the two others would be left.
     let run = cluster
         .shell
-        .run(&["cluster", "remove", "all/member-1", "2"]);
+        .run(&["cluster", "remove", "--data-dir", "all/member-1", "2"]);
     assert_eq!(run.code, 1, "{run:?}");
     assert!(
         run.stderr.contains("only 1 of the 2 remaining voters"),
@@ -301,10 +310,6 @@ fn lost_member_is_replaced() {
             .read("2.log")
             .contains("was removed from its cluster")
     );
-    let same = "127.0.0.1:1,127.0.0.1:1";
-    let args = ["cluster", "add", "all/member-1", "new", "--member", same];
-    let run = cluster.shell.run(&args);
-    assert!(run.stderr.contains("occurs twice"), "{run:?}");
     let added = cluster.add(0);
     let leader = cluster.leader();
     cluster.kill(leader);
@@ -450,7 +455,7 @@ fn member_does_not_start_from_a_copy_of_its_unused_directory() {
     let mut cluster = Cluster::start(3);
     cluster.sql(2, "SELECT 1");
     let start = Instant::now();
-    while !cluster.shell.path("all/member-1/bootstrapped-3").exists() {
+    while !cluster.shell.path("all/member-1/progress-3").exists() {
         assert!(start.elapsed() < TIMEOUT);
         thread::sleep(Duration::from_millis(10));
     }
@@ -462,6 +467,102 @@ fn member_does_not_start_from_a_copy_of_its_unused_directory() {
     fs::write(dir.join("unused"), "").unwrap();
     let run = cluster.shell.run_node(&database_args(&Cluster::dir(2)));
     assert!(run.stderr.contains("has lost its data"), "{run:?}");
+}
+
+#[test]
+fn member_does_not_start_from_an_old_copy_of_its_directory() {
+    let mut cluster = Cluster::start(3);
+    cluster.sql(0, "CREATE TABLE t (id int PRIMARY KEY)");
+    let member = (cluster.leader() + 1) % 3;
+    let (dir, old) = (
+        cluster.shell.path(&Cluster::dir(member)),
+        cluster.shell.path("old"),
+    );
+    cluster.sql(member, "SELECT 1");
+    cluster.kill(member);
+    // The logs of a disk image: the ID service would notice a copy of its own files.
+    assert!(
+        Command::new("cp")
+            .arg("-r")
+            .args([&dir.join("raft"), &old])
+            .status()
+            .unwrap()
+            .success()
+    );
+    cluster.start_member(member);
+    let other = (member + 1) % 3;
+    cluster.sql(member, "INSERT INTO t VALUES (1)");
+    cluster.sql(member, "SELECT * FROM t");
+    cluster.kill(member);
+    fs::rename(dir.join("raft"), cluster.shell.path("current")).unwrap();
+    fs::rename(&old, dir.join("raft")).unwrap();
+    let run = cluster
+        .shell
+        .run_node(&database_args(&Cluster::dir(member)));
+    assert!(
+        run.code != 0 && run.stderr.contains("knows a later state"),
+        "{run:?}"
+    );
+    let others = [other, (member + 2) % 3];
+    for other in others {
+        cluster.kill(other);
+    }
+    cluster
+        .shell
+        .run_node(&database_args(&Cluster::dir(member)))
+        .assert_error(run.code, "knows a later state");
+    for other in others {
+        cluster.start_member(other);
+    }
+
+    fs::remove_dir_all(dir.join("raft")).unwrap();
+    fs::rename(cluster.shell.path("current"), dir.join("raft")).unwrap();
+    cluster.start_member(member);
+    cluster.kill(other);
+    assert_eq!(cluster.sql(member, "SELECT * FROM t"), "id\n1\n");
+}
+
+#[test]
+fn all_members_read_the_archive_and_erase_from_it() {
+    const WORD: &str = "Hq3Zr8Wc5NbTy6Ks";
+    let mut cluster = Cluster::start(3);
+    cluster.sql(0, &format!("CREATE TABLE t (id int PRIMARY KEY, name text); INSERT INTO t VALUES (1, '{WORD}'), (2, 'bob')"));
+    cluster.sql(0, "UPDATE t SET name = 'new'");
+    let (leader, archive) = (cluster.leader(), cluster.shell.path("archive"));
+    let [other, last] = [1, 2].map(|distance| (leader + distance) % 3);
+    assert_eq!(
+        cluster.sql(
+            other,
+            &format!(
+                "SELECT archive_history('{}', current_version()) AS count",
+                archive.display()
+            )
+        ),
+        "count\n2\n"
+    );
+    let names = |id| format!("SELECT name FROM history('t', {id}) ORDER BY _record");
+    for member in 0..3 {
+        cluster.wait_until_purged(member, WORD);
+        assert_eq!(
+            cluster.sql(member, &names(1)),
+            format!("name\n{WORD}\nnew\n")
+        );
+    }
+    cluster.kill(leader);
+    cluster.sql(last, "ERASE FROM t WHERE id = 1");
+    assert_eq!(fs::read_dir(archive.join("public.t")).unwrap().count(), 0);
+    cluster.start_member(leader);
+    for member in 0..3 {
+        assert_eq!(cluster.sql(member, &names(2)), "name\nbob\nnew\n");
+        cluster.wait_until_purged(member, WORD);
+    }
+    for member in 0..3 {
+        cluster.kill(member);
+        let run = cluster
+            .shell
+            .run_node(&format!("data verify {}", Cluster::dir(member)));
+        assert_eq!(run.code, 0, "{run:?}");
+    }
 }
 
 fn contains(dir: &Path, word: &str) -> bool {
@@ -498,7 +599,13 @@ fn erased_rows_leave_the_files_of_all_members() {
         assert!(start.elapsed() < TIMEOUT);
     }
     cluster.kill(away);
-    let token = (cluster.shell).run(&["cluster", "token", &Cluster::dir(other), "obelisk"]);
+    let token = (cluster.shell).run(&[
+        "cluster",
+        "token",
+        "--data-dir",
+        &Cluster::dir(other),
+        "--obelisk",
+    ]);
     let token: JoinToken = token.stdout.parse().unwrap();
     cluster.sql(other, "ERASE name FROM t WHERE id = 1");
     cluster.wait_until_purged(leader, WORD);
@@ -509,10 +616,7 @@ fn erased_rows_leave_the_files_of_all_members() {
     cluster.kill(leader);
     let rows = cluster.sql(away, "SELECT * FROM t ORDER BY id");
     assert_eq!(rows, "id,name\n1,\n2,bob\n");
-    let dir = MemberDir::find(&cluster.shell.path(&Cluster::dir(away)));
-    let address = dir.unwrap().unwrap().member().peer_address.clone();
-    let joined = token.join_obelisk(&address, "127.0.0.1:7070".to_owned());
-    assert_eq!(Runtime::new().unwrap().block_on(joined).unwrap(), 512);
+    Runtime::new().unwrap().block_on(token.check()).unwrap();
     cluster.kill(away);
     let run = cluster
         .shell

@@ -83,10 +83,6 @@ fn flags_and_settings_without_their_role_are_refused() {
             "without the role network",
         ),
         (
-            "--dev --role network --join a:1 --token-file t",
-            "--join needs the role pyramid or obelisk",
-        ),
-        (
             "--dev --role network --set mirror.source=postgresql://a",
             "mirror.source needs the role pyramid",
         ),
@@ -160,9 +156,7 @@ fn database_gets_a_network_in_place_and_proves_its_earlier_rows() {
     assert!(run("verify row.proof --genesis db/genesis.toml").contains("public.t"));
     assert!(run("audit db --genesis db/genesis.toml --offline").contains("every row matches"));
     shell
-        .run_node(
-            "--role pyramid --data-dir db --with-unused-ports --join a:1 --token-file password",
-        )
+        .run_node("--role pyramid --data-dir db --with-unused-ports --join password")
         .assert_error(78, "not a join token");
 }
 
@@ -206,5 +200,8 @@ fn members_have_metrics_and_are_ready_only_with_a_leader() {
         || get("/readyz").starts_with("HTTP/1.1 503"),
         || get("/healthz?verbose"),
     );
-    assert!(get("/healthz?verbose").contains("no leader"));
+    wait_until(
+        || get("/healthz?verbose").contains("no leader"),
+        || get("/healthz?verbose"),
+    );
 }

@@ -16,6 +16,7 @@ mod keys;
 mod light;
 mod multisite;
 mod node;
+mod participant;
 mod peers;
 mod proofs;
 mod queries;

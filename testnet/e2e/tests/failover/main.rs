@@ -1,4 +1,4 @@
-//! Tests of a validator that runs as three `pyralog-node --failover` members.
+//! Tests of a validator that runs as the three members of a cluster, with or without a database.
 //!
 //! The signing member is killed, paused or partitioned from the other two, again and again. An observer is a
 //! peer of every node, and compares all signatures of the key.
@@ -8,9 +8,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod database;
 mod network;
-mod observer;
-mod signatures;
 
 use std::time::{Duration, Instant};
 
@@ -20,6 +19,7 @@ use pyralog_kit::scaled;
 use pyralog_testnet::{TestRng, with_wait_timeout};
 use tokio::time::sleep;
 
+use crate::database::Database;
 use crate::network::{FailoverNet, MEMBER_COUNT};
 
 /// Fault of the signing member.
@@ -35,41 +35,46 @@ enum Fault {
 
 const FAULTS: [Fault; 3] = [Fault::Kill, Fault::Pause, Fault::Partition];
 
-/// Times from a fault to the events of the next leader.
+/// Outcome of a fault.
 struct Takeover {
     fault: Fault,
-    /// It was elected, and has stopped its full node.
-    stopped: Duration,
-    /// It has started as the validator, and is connected.
-    connected: Duration,
-    /// It has sent a new signature for the current height.
+    /// Time until another member has sent a new signature for the current height.
     signed: Duration,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tendermint_validator_fails_over_without_double_signing() {
-    fail_over_repeatedly(ConsensusKind::Tendermint, 2).await;
+    fail_over_repeatedly(ConsensusKind::Tendermint, 2, "network").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pbft_validator_fails_over_without_double_signing() {
-    fail_over_repeatedly(ConsensusKind::Pbft, 2).await;
+    fail_over_repeatedly(ConsensusKind::Pbft, 2, "network").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn validator_fails_over_while_the_chain_advances() {
-    fail_over_repeatedly(ConsensusKind::Tendermint, 4).await;
+    fail_over_repeatedly(ConsensusKind::Tendermint, 4, "network").await;
 }
 
-async fn fail_over_repeatedly(engine: ConsensusKind, validator_count: usize) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn participant_keeps_its_sql_proofs_and_validator_without_any_one_member() {
+    fail_over_repeatedly(ConsensusKind::Tendermint, 2, "network,pyramid").await;
+}
+
+async fn fail_over_repeatedly(engine: ConsensusKind, validator_count: usize, roles: &str) {
     let mut rng = TestRng::from_environment();
     let fault_count = scaled(FAULTS.len(), 5);
-    let mut net = FailoverNet::start(engine, validator_count).await;
+    let mut net = FailoverNet::start(engine, validator_count, roles).await;
+    let mut database = roles.contains("pyramid").then(Database::default);
     let mut takeovers = Vec::new();
     for fault in FAULTS.into_iter().cycle().take(fault_count) {
         net.wait_until_members_synced().await;
+        if let Some(database) = &mut database {
+            database.open_sessions(&net).await;
+        }
         sleep(rng.millis(200, 700)).await;
-        takeovers.push(fail_over(&mut net, fault, &mut rng).await);
+        takeovers.push(fail_over(&mut net, fault, &mut rng, database.as_mut()).await);
     }
     net.wait_until_members_synced().await;
     net.assert_no_double_signing();
@@ -79,7 +84,12 @@ async fn fail_over_repeatedly(engine: ConsensusKind, validator_count: usize) {
 }
 
 /// Injects a fault into the signing member, waits until another one signs, and ends the fault.
-async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Takeover {
+async fn fail_over(
+    net: &mut FailoverNet,
+    fault: Fault,
+    rng: &mut TestRng,
+    database: Option<&mut Database>,
+) -> Takeover {
     // The fault follows a signature at once, so that its round is still open. A second proposal would
     // always differ, by the time of its block.
     let steps = [
@@ -90,7 +100,6 @@ async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Ta
     ];
     let next_signature = net.observer.next_signer(steps[rng.below(steps.len())]);
     let leader = with_wait_timeout("a member signs", next_signature).await;
-    let start_count = net.start_count(leader);
     let start = Instant::now();
     match fault {
         Fault::Kill => net.kill(leader),
@@ -100,46 +109,34 @@ async fn fail_over(net: &mut FailoverNet, fault: Fault, rng: &mut TestRng) -> Ta
 
     let signed = net.wait_for("another member signs", |seen| {
         let others = (0..MEMBER_COUNT).filter(|member| *member != leader);
-        let times = others.filter_map(|member| {
-            let signed = seen.first_signature_after(member, start)?;
-            Some((signed, seen.nodes[member]))
-        });
-        times.min_by_key(|(signed, _)| *signed)
+        others
+            .filter_map(|member| seen.first_signature_after(member, start))
+            .min()
     });
-    let (signed, successor) = signed.await;
+    let signed = signed.await - start;
+    if let Some(database) = database {
+        database.check_without(leader, net).await;
+    }
 
     // The old leader returns either before or after it has given up the leadership by itself.
     if fault == Fault::Partition && rng.one_in(2) {
-        net.wait_for_restart(leader, start_count).await;
+        net.wait_for_standby(leader).await;
     }
     match fault {
         Fault::Kill => net.start_member(leader),
         Fault::Pause => net.process(leader).resume(),
         Fault::Partition => net.proxies.heal(),
     }
-    net.wait_for_restart(leader, start_count).await;
-
-    let since_fault = |at: Option<Instant>| at.map_or(Duration::ZERO, |at| at - start);
-    let takeover = Takeover {
-        fault,
-        stopped: since_fault(successor.disconnected_at),
-        connected: since_fault(successor.connected_at),
-        signed: signed - start,
-    };
+    net.wait_for_standby(leader).await;
     println!(
-        "{fault:?} of member {}: full node stopped after {:.2?}, connected after {:.2?}, signed after {:.2?}",
-        leader + 1,
-        takeover.stopped,
-        takeover.connected,
-        takeover.signed
+        "{fault:?} of member {}: signed after {signed:.2?}",
+        leader + 1
     );
-    takeover
+    Takeover { fault, signed }
 }
 
 fn print_times(takeovers: &[Takeover]) {
     let all = || takeovers.iter();
-    print_percentiles("full node stopped", all().map(|one| one.stopped));
-    print_percentiles("validator connected", all().map(|one| one.connected));
     print_percentiles("first signature", all().map(|one| one.signed));
     for fault in FAULTS {
         let times = all().filter(|one| one.fault == fault).map(|one| one.signed);

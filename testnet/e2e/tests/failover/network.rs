@@ -2,9 +2,7 @@
 //!
 //! Nodes are numbered from 0: first the members, then the other validators.
 
-use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::process::Command;
 
 use pyralog_genesis::document::{NewDocument, account_entry, new_document, validator_entry};
@@ -13,11 +11,9 @@ use pyralog_kit::proxy::Proxies;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::text::encode_hex;
 use pyralog_primitives::{Amount, SecretKey, SignBytes, TimestampMs};
+pub(crate) use pyralog_testnet::observer::MEMBER_COUNT;
+use pyralog_testnet::observer::{Observations, Observer};
 use pyralog_testnet::{NodeCommand, NodeProcess, Sandbox, eventually, program_path};
-
-use crate::observer::{Observations, Observer};
-
-pub(crate) const MEMBER_COUNT: usize = 3;
 
 const CHAIN: &str = "failover";
 /// Short, so that the validator always has something to sign.
@@ -29,6 +25,7 @@ const RPC_PORT: u16 = 21_100;
 const METRICS_PORT: u16 = 21_200;
 const RAFT_PORT: u16 = 21_300;
 const PROXY_PORT: u16 = 21_400;
+const SQL_PORT: u16 = 21_600;
 const OBSERVER_PORT: u16 = 21_500;
 
 /// Running network. Dropping it kills its nodes.
@@ -45,15 +42,17 @@ struct Node {
     /// `None` while the test keeps the node down.
     process: Option<NodeProcess>,
     command: NodeCommand,
-    start_count: usize,
     _sandbox: Sandbox,
 }
 
 impl FailoverNet {
-    pub(crate) async fn start(engine: ConsensusKind, validator_count: usize) -> Self {
+    pub(crate) async fn start(engine: ConsensusKind, validator_count: usize, roles: &str) -> Self {
         let ip = pyralog_kit::reserve_subnet().address(1);
         let sandbox = Sandbox::new();
-        let document = genesis_document(engine, validator_count);
+        create_cluster(&sandbox, ip);
+        let keeper = pyralog_members::load_keeper_key(&sandbox.path("cluster/member-1")).unwrap();
+        let document = genesis_document(engine, validator_count)
+            + &account_entry(&keeper.public_key().address(), Amount::from_tokens(1_000));
         let genesis = Genesis::parse(&document).unwrap();
         let node_count = MEMBER_COUNT + validator_count - 1;
         let peers = (0..node_count).map(|node| PeerId::new(node_key(node).public_key()));
@@ -66,16 +65,15 @@ impl FailoverNet {
         );
         let mut net = Self {
             nodes: Vec::new(),
-            observer: observer.await,
+            observer: observer.await.unwrap(),
             proxies: Proxies::default(),
             ip,
             sandbox,
         };
         for node in 0..node_count {
             net.nodes
-                .push(net.prepare_node(node, node_count, &document));
+                .push(net.prepare_node(node, node_count, &document, roles));
         }
-        net.create_cluster().await;
         for node in &mut net.nodes[MEMBER_COUNT..] {
             node.process = Some(node.command.spawn());
         }
@@ -89,12 +87,17 @@ impl FailoverNet {
     }
 
     /// Writes the files of a node.
-    fn prepare_node(&self, node: usize, node_count: usize, genesis: &str) -> Node {
+    fn prepare_node(&self, node: usize, node_count: usize, genesis: &str, roles: &str) -> Node {
         let sandbox = Sandbox::new();
         let key = validator_key(node.saturating_sub(MEMBER_COUNT - 1));
         let password_file = sandbox.write_key("validator", &key);
         let seed = encode_hex(&*node_key(node).to_seed());
-        sandbox.write(&format!("home/{CHAIN}/node.key"), &seed);
+        let member = format!("cluster/member-{}", node + 1);
+        if node < MEMBER_COUNT {
+            self.sandbox.write(&format!("{member}/node.key"), &seed);
+        } else {
+            sandbox.write(&format!("home/{CHAIN}/node.key"), &seed);
+        }
         let address = |port, node| socket(self.ip, port, node);
         let others = (0..node_count).filter(|other| *other != node);
         let peers = others.map(|other| {
@@ -116,56 +119,39 @@ impl FailoverNet {
             .set("p2p.connections_per_address_max=256")
             .set("p2p.connections_per_subnet_max=256");
         if node < MEMBER_COUNT {
-            command = command.arg("--failover").arg(self.member_dir(node));
+            command = command
+                .arg("--data-dir")
+                .arg(self.sandbox.path(&member))
+                .arg(format!("--role={roles}"))
+                .set(&format!("cluster.listen={}", address(RAFT_PORT, node)));
         }
         Node {
             process: None,
             command,
-            start_count: 0,
             _sandbox: sandbox,
         }
     }
 
-    /// Creates a cluster whose members know each other by the addresses of their proxies.
-    async fn create_cluster(&self) {
-        let mut create = Command::new(program_path("pyralog"));
-        create.args(["cluster", "create"]);
-        create.arg(self.sandbox.path("cluster"));
-        for member in 0..MEMBER_COUNT {
-            let [rpc, proxy] = [RPC_PORT, PROXY_PORT].map(|port| socket(self.ip, port, member));
-            create.arg("--member").arg(format!("{rpc},{proxy}"));
-        }
-        let output = create.output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        // At its first start, the first member writes the addresses to the Raft log.
-        self.nodes[0].command.start().await.unwrap().kill();
+    /// Returns the address of the database of a member.
+    pub(crate) fn sql_address(&self, member: usize) -> SocketAddr {
+        socket(self.ip, SQL_PORT, member)
     }
 
-    fn member_dir(&self, member: usize) -> PathBuf {
-        self.sandbox.path(&format!("cluster/member-{}", member + 1))
+    /// Runs `pyralog` beside the directories of the members.
+    pub(crate) fn run(&self, line: &str) -> String {
+        run(&self.sandbox, line)
     }
 
     /// Starts a member behind its proxy.
     pub(crate) fn start_member(&mut self, member: usize) {
-        // The member listens at the address in this file, and then restores the file from the Raft log.
-        let path = self.member_dir(member).join("cluster.toml");
-        let [proxy, own] = [PROXY_PORT, RAFT_PORT].map(|port| socket(self.ip, port, member));
-        let settings = fs::read_to_string(&path).unwrap();
-        let settings = settings.replace(&proxy.to_string(), &own.to_string());
-        fs::write(path, settings).unwrap();
         self.observer.observations().nodes[member].height = None;
         let node = &mut self.nodes[member];
         let process = node.process.insert(node.command.spawn());
         self.proxies.set_pid(member, process.pid());
-        node.start_count += 1;
     }
 
     pub(crate) fn process(&self, member: usize) -> &NodeProcess {
         self.nodes[member].process.as_ref().unwrap()
-    }
-
-    pub(crate) fn start_count(&self, member: usize) -> usize {
-        self.nodes[member].start_count
     }
 
     /// Kills a member with SIGKILL.
@@ -173,26 +159,22 @@ impl FailoverNet {
         self.nodes[member].process = None;
     }
 
-    /// Restarts the members that have exited, like a service manager.
-    fn restart_exited(&mut self) {
-        for node in 0..self.nodes.len() {
-            let process = self.nodes[node].process.as_mut();
-            let Some(status) = process.and_then(NodeProcess::exit_status) else {
-                continue;
-            };
-            // A leader that has lost the leadership exits with 1.
-            let is_expected = node < MEMBER_COUNT && status.code() == Some(1);
-            assert!(is_expected, "node {node} has exited: {status}");
-            self.start_member(node);
+    fn assert_none_has_exited(&mut self) {
+        for (node, Node { process, .. }) in self.nodes.iter_mut().enumerate() {
+            assert_eq!(
+                process.as_mut().and_then(NodeProcess::exit_status),
+                None,
+                "node {node}"
+            );
         }
     }
 
-    /// Waits until a condition returns a value. Meanwhile, restarts members and fails on a conflict.
+    /// Waits until a condition returns a value. Meanwhile, fails on a conflict or an exit.
     async fn supervise<T>(&mut self, what: &str, condition: impl Fn(&Self) -> Option<T>) -> T {
         eventually(what, async || {
             let conflicts = self.observer.observations().signatures.conflicts.clone();
             assert!(conflicts.is_empty(), "double-signed: {conflicts:#?}");
-            self.restart_exited();
+            self.assert_none_has_exited();
             condition(self)
         })
         .await
@@ -208,10 +190,13 @@ impl FailoverNet {
             .await
     }
 
-    /// Waits until a member was started more than this number of times.
-    pub(crate) async fn wait_for_restart(&mut self, member: usize, start_count: usize) {
-        let has_restarted = |net: &Self| (net.start_count(member) > start_count).then_some(());
-        self.supervise("the old leader exits", has_restarted).await;
+    /// Waits until the last duty in the log of a member is to stand by.
+    pub(crate) async fn wait_for_standby(&mut self, member: usize) {
+        let stands_by = |net: &Self| {
+            let log = net.process(member).stderr();
+            (log.rfind("this member stands by") >= log.rfind("this member signs")).then_some(())
+        };
+        self.supervise("the old leader stands by", stands_by).await;
     }
 
     /// Waits until each member has a block that is not decided yet.
@@ -232,6 +217,34 @@ impl FailoverNet {
             assert!(!self.process(node).stderr().contains("double-signed"));
         }
     }
+}
+
+fn run(sandbox: &Sandbox, line: &str) -> String {
+    let output = Command::new(program_path("pyralog"))
+        .current_dir(sandbox.path(""))
+        .args(line.split(' '))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{line}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Creates a cluster whose members know each other by the addresses of their proxies.
+fn create_cluster(sandbox: &Sandbox, ip: Ipv4Addr) {
+    let members = (0..MEMBER_COUNT).map(|member| {
+        format!(
+            "--member={},{}",
+            socket(ip, SQL_PORT, member),
+            socket(ip, PROXY_PORT, member)
+        )
+    });
+    run(
+        sandbox,
+        &format!(
+            "cluster create cluster {}",
+            members.collect::<Vec<_>>().join(" ")
+        ),
+    );
 }
 
 fn socket(ip: Ipv4Addr, first_port: u16, node: usize) -> SocketAddr {

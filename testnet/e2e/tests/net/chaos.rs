@@ -59,6 +59,14 @@ fn histories_of_a_cluster_are_strictly_serializable_under_faults() {
 }
 
 #[test]
+fn participant_survives_each_kind_of_fault_of_a_member() {
+    assert_passes(
+        "--participant --base nets --seed 1 --faults 4",
+        "ok    validator-2 proves an old and a new row",
+    );
+}
+
+#[test]
 fn sites_converge_after_partitions_and_crashes() {
     assert_passes(
         "--multisite --seed 1 --seconds 15",

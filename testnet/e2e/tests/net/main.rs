@@ -14,6 +14,7 @@ mod life;
 mod light_client;
 mod load;
 mod malicious_proxy;
+mod members;
 mod membership;
 mod nets;
 mod payments;

@@ -68,10 +68,15 @@ impl TestNet {
             settings: settings.iter().map(ToString::to_string).collect(),
             ..options(&base, name, consensus)
         };
-        let net = Net::up(&options).await;
+        Self::start(base, &options).await
+    }
+
+    /// Starts a network whose options name this directory.
+    pub(crate) async fn start(base: TempDir, options: &Options) -> Self {
+        let net = Net::up(options).await;
         Self {
             net: net.unwrap_or_else(|error| panic!("{error}")),
-            _kill_on_drop: KillOnDrop::of(&base, name),
+            _kill_on_drop: KillOnDrop::of(&base, options.name.as_str()),
             base,
         }
     }
@@ -112,7 +117,7 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// Kills all nodes. Needs its own thread, because runtimes cannot be nested.
+/// Kills all nodes, and removes their namespaces. Needs its own thread, because runtimes cannot be nested.
 fn kill_all(mut net: Net) {
     let runtime = tokio::runtime::Builder::new_current_thread();
     let Ok(runtime) = { runtime }.enable_all().build() else {
@@ -125,6 +130,9 @@ fn kill_all(mut net: Net) {
                 Ok(Ok(()) | Err(NetError::NotRunning { .. })) => {}
                 failed => eprintln!("{node} may still run: {failed:?}"),
             }
+        }
+        if let Err(error) = net.down(true).await {
+            eprintln!("namespaces may remain: {error}");
         }
     });
 }

@@ -24,7 +24,6 @@ use crate::net::addresses::RPC_PORT;
 use crate::net::check::{AcknowledgedTransaction, CheckReport};
 use crate::net::error::NetError;
 use crate::net::names::{NodeName, Role};
-use crate::net::options::signer_of;
 use crate::net::process::ProcessState;
 use crate::net::record::Node;
 use crate::net::rpc_client::client;
@@ -131,9 +130,11 @@ impl NodeMonitor {
     pub(super) fn validator_key(&self) -> Option<SecretKey> {
         let mut nodes = self.nodes.iter().map(|node| node.name);
         let validator = nodes.rfind(|name| name.role() == Role::Validator)?;
+        let mut records = self.net.record.nodes.iter();
+        let node = records.find(|node| node.name == validator)?;
         Some(validator_key(
             self.net.name(),
-            signer_of(self.net.consensus(), validator)?,
+            node.signer(self.net.consensus())?,
         ))
     }
 

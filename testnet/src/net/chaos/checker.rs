@@ -214,10 +214,9 @@ impl Checker {
     /// Checks that a node runs, unless a fault has stopped it.
     pub(super) fn check_process(&self, system: &impl System, node: usize) {
         let has_exited = matches!(system.process(node).state(), Ok(ProcessState::Exited));
-        if has_exited && system.has_exited_for_restart(node) {
-            self.allow_exit(node);
-        }
-        if has_exited && !self.state.borrow().may_exit.contains(&node) {
+        // Several nodes can be parts of one process.
+        let is_same = |other: &usize| system.process(*other) == system.process(node);
+        if has_exited && !self.state.borrow().may_exit.iter().any(is_same) {
             let NodeInfo { name, log, .. } = &system.nodes()[node];
             self.record_violation(
                 Invariant::NoCrash,

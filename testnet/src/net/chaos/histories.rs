@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 use super::checker::Checker;
-use super::servers::{POLL_INTERVAL, Servers, retry};
+use super::clients::{Clients, POLL_INTERVAL, retry};
 use crate::TestRng;
 use crate::net::CheckReport;
 
@@ -78,10 +78,10 @@ impl Histories {
     }
 
     /// Runs transactions on a member until the future is dropped.
-    pub(super) async fn run_client(&self, servers: &Servers, node: usize, checker: &Checker) {
+    pub(super) async fn run_client(&self, clients: &Clients, node: usize, checker: &Checker) {
         loop {
             sleep(POLL_INTERVAL).await;
-            let Ok(client) = servers.connect(node).await else {
+            let Ok(client) = clients.connect(node).await else {
                 continue;
             };
             while !client.is_closed() {
@@ -132,7 +132,7 @@ impl Histories {
     /// Checks the history against the data of each member.
     pub(super) async fn check(
         &self,
-        servers: &Servers,
+        clients: &Clients,
         members: &[usize],
         report: &mut CheckReport,
     ) {
@@ -158,7 +158,7 @@ impl Histories {
         let mut last_read = None;
         for &node in members {
             let result = retry(async || {
-                read_all(servers, node)
+                read_all(clients, node)
                     .await
                     .map_err(|error| format!("{error:?}"))
             })
@@ -173,7 +173,7 @@ impl Histories {
             report.push(
                 format!(
                     "{} has all {} acknowledged writes",
-                    servers.nodes[node].name,
+                    clients.names[node],
                     acknowledged.len()
                 ),
                 result,
@@ -233,12 +233,12 @@ async fn execute(
     Ok(())
 }
 
-async fn read_all(servers: &Servers, node: usize) -> Result<Transaction, tokio_postgres::Error> {
+async fn read_all(clients: &Clients, node: usize) -> Result<Transaction, tokio_postgres::Error> {
     let mut operations: Vec<_> = (1..=LIST_COUNT)
         .map(read)
         .chain([search(1, KEY_MAX)])
         .collect();
-    let client = servers.connect(node).await?;
+    let client = clients.connect(node).await?;
     client
         .batch_execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
         .await?;

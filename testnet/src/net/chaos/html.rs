@@ -73,17 +73,17 @@ impl ChaosReport {
             format!(
                 "<tr><td>{}<td>{}",
                 round.times().join("<td>"),
-                escape(&round.faults.join("; "))
+                escape(&round.lines().join("; "))
             )
         }));
-        let charts = self.charts();
+        let (failovers, charts) = (self.failover_table(), self.charts());
         format!(
             "<!doctype html>\n<html lang=en><meta charset=utf-8>\n\
              <meta name=viewport content='width=device-width'>\n\
              <meta http-equiv=Content-Security-Policy content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
              <title>Chaos test: {title}</title><style>{STYLE}</style>\n\
              <h1>Chaos test: {title}: {verdict}</h1>\n<p>{summary}.<p><code>{command}</code>\n\
-             <h2>Checks</h2><table>{checks}</table>\n\
+             <h2>Checks</h2><table>{checks}</table><pre>{failovers}</pre>\n\
              <p class=legend>{legend}<span class=fault>faults</span> <span class=recovery>recovery</span>\n{charts}\
              <h2>Rounds</h2><table><tr><th>start<th>duration<th>recovery<th>faults{rounds}</table>\n"
         )
@@ -140,7 +140,7 @@ impl ChaosReport {
         let x = |time: Duration| time.min(end).as_millis() * WIDTH / end.as_millis().max(1);
         let y = |value: u64| HEIGHT - u128::from(value) * HEIGHT / u128::from(top);
 
-        let bands = concat(self.rounds.iter().map(|FaultRoundRecord { faults, start, healed, recovered }| {
+        let bands = concat(self.rounds.iter().map(|FaultRoundRecord { faults, start, healed, recovered, .. }| {
             let band = |class, from, to| format!("<rect class={class} x={} width={} height={HEIGHT}><title>{}</title></rect>", x(from), x(to) - x(from), escape(&faults.join("; ")));
             band("fault", *start, *healed) + &band("recovery", *healed, recovered.unwrap_or(end).max(*healed))
         }));

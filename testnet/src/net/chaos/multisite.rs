@@ -13,8 +13,9 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Client;
 
 use super::checker::{Checker, NodeState};
+use super::clients::retry;
 use super::plan::FaultModel;
-use super::servers::{Servers, retry};
+use super::servers::Servers;
 use super::{ChaosOptions, NodeInfo, System};
 use crate::TestRng;
 use crate::net::addresses::{P2P_PORT, PROXIED_PORT, SQL_PORT};
@@ -73,19 +74,23 @@ impl Sites {
         let servers = Servers::new(options, proxies, &NODES).await?;
         create_cluster(
             &servers.program,
-            &servers.path("data"),
-            servers.addresses[..3].iter().copied(),
-            SQL_PORT,
+            &servers.clients.path("data"),
+            servers.clients.addresses[..3].iter().copied(),
         )?;
         for (node, (_, site)) in NODES.into_iter().enumerate() {
             servers.forward(node, P2P_PORT, SQL_PORT)?;
             // The two single servers each pull from one member of the cluster.
             let peers = (0..NODES.len())
                 .filter(|&peer| NODES[peer].1 != site && (NODES[peer].1 != 0 || peer == site));
-            let peers: Vec<_> = peers.map(|peer| servers.url(peer, P2P_PORT)).collect();
+            let peers: Vec<_> = peers
+                .map(|peer| servers.clients.url(peer, P2P_PORT))
+                .collect();
             let listen = match site {
-                0 => format!("cluster.listen={}", servers.socket(node, PROXIED_PORT)),
-                _ => format!("database.listen={}", servers.socket(node, SQL_PORT)),
+                0 => format!(
+                    "cluster.listen={}",
+                    servers.clients.socket(node, PROXIED_PORT)
+                ),
+                _ => format!("database.listen={}", servers.clients.socket(node, SQL_PORT)),
             };
             servers.start_next(format!(
                 "--role pyramid --set {listen} --set multisite.enabled=true --set multisite.repair_interval={}s --set multisite.peers={}",
@@ -107,9 +112,13 @@ impl Sites {
 
     async fn create_tables(&self) -> Result<(), String> {
         for node in SITE_SERVERS {
-            retry(async || self.servers.query(node, SCHEMA).await).await?;
-            let (url, tables) = (self.servers.url(node, SQL_PORT), TABLES.join(" -t "));
+            retry(async || self.servers.clients.query(node, SCHEMA).await).await?;
+            let (url, tables) = (
+                self.servers.clients.url(node, SQL_PORT),
+                TABLES.join(" -t "),
+            );
             self.servers
+                .clients
                 .run(&format!(
                     "db multisite init --url {url} --counter accounts.balance -t {tables}"
                 ))
@@ -190,7 +199,7 @@ impl Sites {
     async fn query_all(&self, sql: &str) -> Result<Rows, String> {
         let mut results = BTreeSet::new();
         for node in 0..NODES.len() {
-            let rows = self.servers.query(node, sql).await?;
+            let rows = self.servers.clients.query(node, sql).await?;
             results.insert(
                 rows.iter()
                     .filter_map(|row| Some((row[0]?, row[1..].to_vec())))
@@ -205,8 +214,10 @@ impl Sites {
 
     /// Waits until the sites have converged, and returns their tables.
     async fn wait_for_tables(&self) -> Result<Vec<Rows>, String> {
-        let [first, second, third] = SITE_SERVERS.map(|node| self.servers.url(node, SQL_PORT));
+        let [first, second, third] =
+            SITE_SERVERS.map(|node| self.servers.clients.url(node, SQL_PORT));
         self.servers
+            .clients
             .run_until_success(&format!(
                 "db multisite status --url {first} --peer {second} --peer {third}"
             ))
@@ -291,14 +302,14 @@ impl System for Sites {
             SITE_SERVERS.len(),
             NODES[node].1
         );
-        let rows = self.servers.query(node, &own_payments).await.ok()?;
+        let rows = self.servers.clients.query(node, &own_payments).await.ok()?;
         Some(NodeState::at(rows[0][0]?.unsigned_abs()))
     }
 
     async fn send_load(&self, node: usize, checker: &Checker) {
         loop {
             sleep(PAUSE).await;
-            let Ok(client) = self.servers.connect(node).await else {
+            let Ok(client) = self.servers.clients.connect(node).await else {
                 continue;
             };
             while let start = Instant::now()

@@ -10,12 +10,14 @@ use pyralog_kit::proxy::Proxies;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::System;
 use super::checker::{Checker, Invariant, list_files};
+use super::participant::Participant;
 use super::plan::{Fault, FaultRound, Plan};
-use super::report::FaultRoundRecord;
+use super::report::{Failover, FailoverTimes, FaultRoundRecord};
+use super::{ChaosOptions, System};
 use crate::net::NetError;
 use crate::net::process::ProcessState;
+use crate::observer::MEMBER_COUNT;
 
 /// Timeout of a recovery. Too low: restarts and block sync on a busy machine fail it. Too high: a stall is reported late.
 pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
@@ -29,11 +31,11 @@ pub(super) struct Nemesis<'a, S> {
 }
 
 impl<S: System> Nemesis<'_, S> {
-    /// Runs rounds until the time is over or an invariant is violated.
+    /// Runs rounds until the time is over, their number is reached, or an invariant is violated.
     pub(super) async fn run(
         &self,
         mut plan: Plan,
-        duration: Duration,
+        options: &ChaosOptions,
         mut on_round: impl FnMut(&FaultRoundRecord),
     ) -> Result<Vec<FaultRoundRecord>, NetError> {
         let names: Vec<&str> = self
@@ -44,13 +46,36 @@ impl<S: System> Nemesis<'_, S> {
             .collect();
         let mut records = Vec::new();
         self.wait_for_recovery().await?;
-        let end = Instant::now() + duration;
-        while Instant::now() < end && !self.checker.has_violation() {
-            let round = plan.next_round();
-            let start = self.checker.elapsed();
-            self.inject_and_heal(&round).await?;
+        let end = Instant::now() + options.duration;
+        let is_over = |count| {
+            options
+                .round_count
+                .map_or(Instant::now() >= end, |last| count == last)
+        };
+        while !is_over(records.len()) && !self.checker.has_violation() {
+            let (start, round, failover);
+            if let Some(participant) = self.system.participant() {
+                let Some(duties) = self.require(participant.wait_for_duties().await) else {
+                    break;
+                };
+                let member;
+                (member, round) = plan.next_member_round(duties);
+                start = self.checker.elapsed();
+                failover = self
+                    .fail_over(participant, member, &round)
+                    .await?
+                    .map(|times| Failover {
+                        times,
+                        was_signer: member == duties.signer,
+                        was_leader: member == duties.leader,
+                    });
+            } else {
+                (start, round, failover) = (self.checker.elapsed(), plan.next_round(), None);
+                self.inject_and_heal(&round).await?;
+            }
             let healed = self.checker.elapsed();
-            let has_recovered = self.wait_for_recovery().await?;
+            // After a failed replacement, the member cannot start.
+            let has_recovered = !self.checker.has_violation() && self.wait_for_recovery().await?;
             let record = FaultRoundRecord {
                 faults: round
                     .faults
@@ -59,6 +84,7 @@ impl<S: System> Nemesis<'_, S> {
                     .collect(),
                 start,
                 healed,
+                failover,
                 recovered: has_recovered.then(|| self.checker.elapsed()),
             };
             if has_recovered {
@@ -68,6 +94,35 @@ impl<S: System> Nemesis<'_, S> {
             records.push(record);
         }
         Ok(records)
+    }
+
+    /// Injects the fault of a member, and heals it after the others have taken over. Returns `None` if they have not.
+    async fn fail_over(
+        &self,
+        participant: &Participant,
+        member: usize,
+        round: &FaultRound,
+    ) -> Result<Option<FailoverTimes>, NetError> {
+        let start = Instant::now();
+        round
+            .faults
+            .iter()
+            .try_for_each(|fault| self.inject(fault))?;
+        let times = self.require(participant.measure_failover(member, start.into_std()).await);
+        sleep(round.duration).await;
+        if times.is_some() && round.faults.contains(&Fault::LoseDisk(member)) {
+            self.require(participant.replace_member(member).await);
+        }
+        self.proxies.heal();
+        round.faults.iter().try_for_each(|fault| self.heal(fault))?;
+        Ok(times)
+    }
+
+    /// Returns the result of a step of a recovery, or records its failure.
+    fn require<T>(&self, result: Result<T, String>) -> Option<T> {
+        result
+            .map_err(|reason| self.checker.record_violation(Invariant::Recovery, reason))
+            .ok()
     }
 
     async fn inject_and_heal(&self, round: &FaultRound) -> Result<(), NetError> {
@@ -99,6 +154,12 @@ impl<S: System> Nemesis<'_, S> {
                     }
                 }
             }
+            Fault::PartitionMember(member) => {
+                for other in (0..MEMBER_COUNT).filter(|other| *other != member) {
+                    self.proxies.block(member, other);
+                    self.proxies.block(other, member);
+                }
+            }
             Fault::BlockOutbound(node) => all().for_each(|other| self.proxies.block(node, other)),
             Fault::BlockInbound(node) => all().for_each(|other| self.proxies.block(other, node)),
             Fault::SlowLinks(conditions) => self.proxies.set_conditions(conditions),
@@ -120,6 +181,12 @@ impl<S: System> Nemesis<'_, S> {
                 self.limit_file_size(node, Some(file_bytes_max))?;
             }
             Fault::LoseStore(node) => self.delete_store(node)?,
+            Fault::LoseDisk(node) => {
+                self.kill(node)?;
+                self.checker.on_store_deleted(node);
+                let home = &self.system.nodes()[node].directory;
+                fs::remove_dir_all(home).map_err(NetError::io("delete", home))?;
+            }
             Fault::CorruptStore { node, file, offset } => {
                 self.kill(node)?;
                 let store = self

@@ -17,7 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use super::checker::{Checker, Invariant, NodeState};
 use super::plan::FaultModel;
 use super::{ChaosOptions, NodeInfo, System};
-use crate::net::addresses::{P2P_PORT, PROXIED_PORT, socket};
+use crate::net::addresses::{MEMBER_PORT, P2P_PORT, PROXIED_MEMBER_PORT, PROXIED_PORT, socket};
 use crate::net::node_arguments::{is_set, path_to_text};
 use crate::net::process::ProcessId;
 use crate::net::rpc_client::client_with_timeout;
@@ -54,12 +54,10 @@ const SOAK_STATEMENTS: [&str; 3] = [
 ];
 /// Disables the double-sign check, which would stop a twin and its validator.
 const NO_DOUBLE_SIGN_CHECK: [&str; 2] = ["--set", "consensus.double_sign_check_height=0"];
-/// End of the error with which the former leader of a zone exits.
-const DEPOSED_LEADER_ERROR: &str = "restart the node to continue as a standby";
 
 /// Running network. Dropping it kills its nodes.
 pub(super) struct Network {
-    net: RefCell<Net>,
+    pub(super) net: RefCell<Net>,
     nodes: Vec<NodeInfo>,
     clients: Vec<HttpClient>,
     is_soak: bool,
@@ -84,7 +82,7 @@ impl Network {
         net_options
             .settings
             .extend(defaults.map(|(key, value)| format!("{key}={value}")));
-        let net = Net::up(&net_options).await?;
+        let net = Net::up_with(&net_options, |net| start_proxies(net, proxies)).await?;
         let mut network = Self {
             net: RefCell::new(net.clone()),
             nodes: Vec::new(),
@@ -96,22 +94,14 @@ impl Network {
             twin_height: Cell::new(0),
             twin_heights: RefCell::default(),
         };
-        for (index, node) in net.record.nodes.iter().enumerate() {
-            let directory = net.directory.home(node.name);
-            proxies.set_pid(index, network.process(index).pid());
-            let forwarded = proxies.forward(
-                index,
-                socket(node.ip, P2P_PORT),
-                socket(node.ip, PROXIED_PORT),
-            );
-            forwarded.map_err(NetError::io("start the proxy of", &directory))?;
+        for node in &net.record.nodes {
             network
                 .clients
                 .push(client_with_timeout(node, WAIT_TIMEOUT)?);
             network.nodes.push(NodeInfo {
                 name: node.name.to_string(),
                 group: 0,
-                directory,
+                directory: net.directory.home(node.name),
                 log: net.directory.log(node.name),
             });
         }
@@ -119,9 +109,8 @@ impl Network {
     }
 
     fn chain_directory(&self, node: usize) -> PathBuf {
-        self.nodes[node]
-            .directory
-            .join(self.net.borrow().name().chain_id().as_str())
+        let net = self.net.borrow();
+        net.directory.data(net.name(), net.record.nodes[node].name)
     }
 
     /// Returns the full node that can run as a twin, and the validator whose key it gets. Only engines that tolerate a
@@ -287,6 +276,24 @@ impl Network {
     }
 }
 
+/// Starts the proxies in front of the ports for peers and for members.
+fn start_proxies(net: &Net, proxies: &Proxies) -> Result<(), NetError> {
+    for (index, node) in net.record.nodes.iter().enumerate() {
+        let process = node.process.as_ref().expect("all nodes were started");
+        proxies.set_pid(index, process.pid());
+        let members = node.cluster.map(|_| (MEMBER_PORT, PROXIED_MEMBER_PORT));
+        for (from, to) in [(P2P_PORT, PROXIED_PORT)].into_iter().chain(members) {
+            proxies
+                .forward(index, socket(node.ip, from), socket(node.ip, to))
+                .map_err(NetError::io(
+                    "start the proxy of",
+                    &net.directory.home(node.name),
+                ))?;
+        }
+    }
+    Ok(())
+}
+
 impl System for Network {
     fn nodes(&self) -> &[NodeInfo] {
         &self.nodes
@@ -295,8 +302,11 @@ impl System for Network {
     fn fault_model(&self) -> FaultModel {
         let (consensus, nodes) = (self.net.borrow().consensus(), 0..self.nodes.len());
         // A solo validator's last block may exist nowhere else, and pruned peers cannot serve early blocks.
-        let can_resync =
-            |node: &usize| !self.is_soak && (consensus != ConsensusKind::Solo || *node != 0);
+        // A member without its store must join its cluster anew, as in a test of a participant.
+        let can_resync = |node: &usize| {
+            let is_member = self.net.borrow().record.nodes[*node].cluster.is_some();
+            !self.is_soak && !is_member && (consensus != ConsensusKind::Solo || *node != 0)
+        };
         FaultModel {
             resyncable: nodes.clone().filter(can_resync).collect(),
             twin: self.twin(),
@@ -343,12 +353,6 @@ impl System for Network {
 
     fn store(&self, node: usize) -> Option<PathBuf> {
         Some(self.chain_directory(node).join("store"))
-    }
-
-    fn has_exited_for_restart(&self, node: usize) -> bool {
-        let net = self.net.borrow();
-        net.tail(net.record.nodes[node].name)
-            .ends_with(DEPOSED_LEADER_ERROR)
     }
 
     async fn attack(&self, attack: Attack, seed: u64) {
@@ -412,10 +416,13 @@ impl System for Network {
             .check_evidence(checker)
             .await
             .map_err(|error| error.to_string());
-        let description = format!(
-            "evidence of double-signing, all against the twin: {}",
-            self.evidence_count.get()
-        );
+        let description = match self.twin() {
+            Some(_) => format!(
+                "evidence of double-signing, all against the twin: {}",
+                self.evidence_count.get()
+            ),
+            None => "no block has evidence of double-signing".to_owned(),
+        };
         report.push(
             description,
             searched.and(checker.result_of(Invariant::NoFalseAccusation)),

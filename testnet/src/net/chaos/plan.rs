@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use pyralog_kit::proxy::LinkConditions;
 
+use super::participant::Duties;
 use crate::TestRng;
 use crate::net::Attack;
+use crate::observer::MEMBER_COUNT;
 
 /// Attacks that take seconds, and need no validator key.
 const ATTACKS: [Attack; 5] = [
@@ -19,6 +21,9 @@ const ATTACKS: [Attack; 5] = [
 const FILE_SIZE_LIMITS: [u64; 4] = [0, 4 << 10, 64 << 10, 512 << 10];
 /// Shortest round, in milliseconds.
 const DURATION_MS_MIN: usize = 500;
+/// Longest time for which the fault of a member outlasts its failover, in milliseconds. Too low: the member always
+/// returns before it has noticed its fault. Too high: few faults per minute.
+const AFTER_FAILOVER_MS_MAX: usize = 1_500;
 
 /// Faults that a system must tolerate.
 #[derive(Clone, Debug)]
@@ -75,6 +80,10 @@ pub(super) enum Fault {
         file_bytes_max: u64,
     },
     LoseStore(usize),
+    /// No bytes pass between this member and the other members. It keeps its other peers.
+    PartitionMember(usize),
+    /// The member loses all its files, is removed from its cluster, and joins as a new one.
+    LoseDisk(usize),
     /// The node restarts with one changed byte in its store. The numbers select the file and the offset.
     CorruptStore {
         node: usize,
@@ -127,6 +136,10 @@ impl Fault {
                 file_bytes_max >> 10
             ),
             Self::LoseStore(node) => format!("delete the store of {}", names[*node]),
+            Self::PartitionMember(node) => {
+                format!("partition {} from the other members", names[*node])
+            }
+            Self::LoseDisk(node) => format!("replace the disk of {}", names[*node]),
             Self::CorruptStore { node, .. } => format!("corrupt the store of {}", names[*node]),
             Self::Twin { node, validator } => {
                 format!("run {} as a twin of {}", names[*node], names[*validator])
@@ -147,12 +160,52 @@ pub(super) struct FaultRound {
 pub(super) struct Plan {
     rng: TestRng,
     model: FaultModel,
+    /// Kinds of faults of a member that come before any kind repeats.
+    due_kinds: Vec<fn(usize) -> Fault>,
 }
 
 impl Plan {
     pub(super) fn new(seed: u64, model: FaultModel) -> Self {
         let rng = TestRng::from_seed(seed);
-        Self { rng, model }
+        Self {
+            rng,
+            model,
+            due_kinds: Vec::new(),
+        }
+    }
+
+    /// Draws a member of a participant, most often one with a duty, and a round with its fault. Each four rounds have
+    /// all four kinds. The duration counts from the end of the failover.
+    pub(super) fn next_member_round(&mut self, duties: Duties) -> (usize, FaultRound) {
+        let any = self.rng.below(MEMBER_COUNT);
+        let member = [
+            duties.signer,
+            duties.signer,
+            duties.leader,
+            duties.leader,
+            any,
+        ][self.rng.below(5)];
+        if self.due_kinds.is_empty() {
+            self.due_kinds = vec![
+                |member| Fault::Kill(vec![member]),
+                Fault::Pause,
+                Fault::PartitionMember,
+                Fault::LoseDisk,
+            ];
+        }
+        let kind = self.due_kinds.remove(self.rng.below(self.due_kinds.len()));
+        let fault = match kind(member) {
+            Fault::PartitionMember(_) if self.rng.one_in(3) => Fault::Partition(vec![member]),
+            fault => fault,
+        };
+        let duration = self.rng.millis(0, AFTER_FAILOVER_MS_MAX);
+        (
+            member,
+            FaultRound {
+                faults: vec![fault],
+                duration,
+            },
+        )
     }
 
     /// Draws at most one Byzantine fault, one of a process or its disk, and one of the links.

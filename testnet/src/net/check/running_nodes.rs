@@ -85,6 +85,7 @@ mod tests {
         let name = NodeName::new(Role::Validator, number);
         let node = Node {
             name,
+            cluster: None,
             ip: Ipv4Addr::LOCALHOST,
             key: peer_key(&"net".parse().unwrap(), name),
             args: Vec::new(),

@@ -28,7 +28,9 @@ use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
 use super::fuse::{Fuse, FusedChannel, FusedDisk, SignedStatements};
-use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay, verifier_timeout};
+use crate::chain::{
+    ChainComponents, Channels, Clock, Duty, Feed, proposal_delay, verifier_timeout,
+};
 use crate::pool::{self, PoolHandle, SubmitResult};
 use crate::threads::{NamedThread, spawn};
 use crate::tx_gossip;
@@ -140,12 +142,14 @@ impl TestNetwork {
                 fallback_checkpoint: None,
             },
             replica,
-            engine: AnyEngine::of(genesis.consensus(), Some(proposer)),
-            signer: Some(signer),
-            logs,
             network: Some(Channels::open(open)),
             proposer: Some(proposer),
-            is_takeover: false,
+            duties: crate::chain::Duties::Alone(Duty {
+                engine: AnyEngine::of(genesis.consensus(), Some(proposer)),
+                signer: Some(signer),
+                logs,
+            }),
+            is_standby: Arc::default(),
             skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
             verifier_timeout: verifier_timeout(genesis.consensus()),

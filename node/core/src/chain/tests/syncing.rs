@@ -33,7 +33,9 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::nodes::{TIME, genesis, key, transfer};
-use crate::chain::{ChainComponents, Channels, Clock, Feed, proposal_delay, verifier_timeout};
+use crate::chain::{
+    ChainComponents, Channels, Clock, Duty, Feed, proposal_delay, verifier_timeout,
+};
 use crate::pool::{self, PoolHandle};
 use crate::sync_status::SyncStatus;
 use crate::threads::NamedThread;
@@ -202,12 +204,14 @@ impl FullNode {
                 fallback_checkpoint: None,
             },
             replica,
-            engine: AnyEngine::of(genesis.consensus(), None),
-            signer: None::<LocalSigner<FileDisk>>,
-            logs: ConsensusLogs::open(disks, Salt::default()).unwrap(),
             network: Some(channels),
             proposer: None,
-            is_takeover: false,
+            duties: crate::chain::Duties::Alone(Duty {
+                engine: AnyEngine::of(genesis.consensus(), None),
+                signer: None::<LocalSigner<FileDisk>>,
+                logs: ConsensusLogs::open(disks, Salt::default()).unwrap(),
+            }),
+            is_standby: Arc::default(),
             skipped_upgrade: None,
             proposal_delay: proposal_delay(genesis.consensus()),
             verifier_timeout: verifier_timeout(genesis.consensus()),

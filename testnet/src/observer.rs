@@ -4,6 +4,8 @@
 //! misses those that a node sends before it has connected, or in the moment in which it is killed. It finds
 //! such precommits in the certificates of blocks.
 
+mod signatures;
+
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,37 +20,42 @@ use pyralog_p2p::{Channel, Event, Network, PeerId};
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::validators::ValidatorIndex;
 use pyralog_primitives::vote::VoteKind;
-use pyralog_primitives::{Address, Height, SecretKey};
-use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmChannel, SwarmSettings};
+use pyralog_primitives::{Address, Height, PublicKey, SecretKey};
+use pyralog_swarm::{
+    Clock, ConnectionLimits, PeerAddress, StartError, Swarm, SwarmChannel, SwarmSettings,
+};
 use tokio::sync::oneshot;
 
-use crate::network::MEMBER_COUNT;
-use crate::signatures::Signatures;
+pub use self::signatures::Signatures;
+
+/// Number of members of the observed validator.
+pub const MEMBER_COUNT: usize = 3;
 
 /// Running observer. Dropping it closes its connections.
-pub(crate) struct Observer {
+#[derive(Debug)]
+pub struct Observer {
     swarm: Swarm,
     observations: Arc<Mutex<Observations>>,
 }
 
 /// State of a node as the observer sees it.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct NodeState {
-    pub(crate) connected_at: Option<Instant>,
-    pub(crate) disconnected_at: Option<Instant>,
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NodeState {
     /// Last height that the node has announced on its current connection.
-    pub(crate) height: Option<Height>,
+    pub height: Option<Height>,
 }
 
 /// Record of all messages so far.
-pub(crate) struct Observations {
+#[derive(Debug)]
+pub struct Observations {
     validator: (Address, ValidatorIndex),
     peers: Vec<PeerId>,
     /// State of each of `peers`. The members come first.
-    pub(crate) nodes: Vec<NodeState>,
-    pub(crate) signatures: Signatures,
+    pub nodes: Vec<NodeState>,
+    /// Signatures of the validator.
+    pub signatures: Signatures,
     /// Highest height of a consensus message.
-    pub(crate) height: Height,
+    pub height: Height,
     /// Times at which each member has sent a new signature for the highest height.
     signed_at: [Vec<Instant>; MEMBER_COUNT],
     /// Receiver of the member that signs this step next.
@@ -56,16 +63,21 @@ pub(crate) struct Observations {
 }
 
 impl Observer {
+    /// Returns the peer key of every observer.
+    pub fn key() -> PublicKey {
+        node_key().public_key()
+    }
+
     /// Starts to listen for these peers, of which the first are the members of the validator.
-    pub(crate) async fn start(
+    pub async fn start(
         genesis: &Genesis,
         validator: Address,
         peers: Vec<PeerId>,
         listen: SocketAddr,
         directory: PathBuf,
-    ) -> Self {
+    ) -> Result<Self, StartError> {
         let swarm = Swarm::start(SwarmSettings {
-            node_key: SecretKey::from_seed(&[0xff; SecretKey::SEED_BYTES]),
+            node_key: node_key(),
             chain_id: genesis.chain_id().to_string(),
             genesis: genesis.hash(),
             validator_proof: None,
@@ -86,8 +98,11 @@ impl Observer {
             directory,
             clock: Clock::system(),
         });
-        let swarm = swarm.await.unwrap();
-        let index = genesis.validator_set().find(&validator).unwrap();
+        let swarm = swarm.await?;
+        let index = genesis
+            .validator_set()
+            .find(&validator)
+            .expect("the validator is in genesis");
         let observations = Arc::new(Mutex::new(Observations {
             validator: (validator, index),
             nodes: vec![NodeState::default(); peers.len()],
@@ -102,46 +117,54 @@ impl Observer {
             // Ends with the swarm.
             tokio::spawn(receive(swarm.channel(channel), channel, observations));
         }
-        Self {
+        Ok(Self {
             swarm,
             observations,
-        }
+        })
     }
 
-    pub(crate) fn address(&self) -> PeerAddress {
-        self.swarm.handle().advertised_address().unwrap()
+    /// Returns the address that nodes connect to.
+    pub fn address(&self) -> PeerAddress {
+        self.swarm
+            .handle()
+            .advertised_address()
+            .expect("the observer listens")
     }
 
-    pub(crate) fn observations(&self) -> MutexGuard<'_, Observations> {
+    /// Locks the record of all messages.
+    pub fn observations(&self) -> MutexGuard<'_, Observations> {
         let observations = self.observations.lock();
         observations.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for a new signature of this step, and returns the member that has sent it.
-    pub(crate) async fn next_signer(&self, step: Step) -> usize {
+    pub async fn next_signer(&self, step: Step) -> usize {
         let (sender, signer) = oneshot::channel();
         self.observations().waiter = Some((step, sender));
-        signer.await.unwrap()
+        signer.await.expect("only one caller waits at a time")
     }
+}
+
+fn node_key() -> SecretKey {
+    SecretKey::from_seed(&[0xff; SecretKey::SEED_BYTES])
 }
 
 async fn receive(mut network: SwarmChannel, channel: Channel, seen: Arc<Mutex<Observations>>) {
     while let Some(event) = network.next().await {
         let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
         match (channel, event) {
-            (Channel::Queries, Event::Connected(peer)) => {
-                let node = seen.index_of(peer);
-                seen.nodes[node].connected_at = Some(Instant::now());
-            }
             (Channel::Queries, Event::Disconnected(peer)) => {
                 let node = seen.index_of(peer);
-                seen.nodes[node].disconnected_at = Some(Instant::now());
                 seen.nodes[node].height = None;
             }
             (Channel::Transactions, _) | (_, Event::Connected(_) | Event::Disconnected(_)) => {}
             (_, Event::Received { from, bytes }) => {
                 let node = seen.index_of(from);
-                seen.on_message(node, NetworkMessage::decode(channel, &bytes).unwrap());
+                seen.on_message(
+                    node,
+                    NetworkMessage::decode(channel, &bytes)
+                        .expect("honest nodes send valid messages"),
+                );
             }
         }
     }
@@ -149,11 +172,14 @@ async fn receive(mut network: SwarmChannel, channel: Channel, seen: Arc<Mutex<Ob
 
 impl Observations {
     fn index_of(&self, peer: PeerId) -> usize {
-        self.peers.iter().position(|known| *known == peer).unwrap()
+        self.peers
+            .iter()
+            .position(|known| *known == peer)
+            .expect("only the nodes of the network know the observer")
     }
 
     /// Returns the first time after `start` at which a member has sent a new signature for the highest height.
-    pub(crate) fn first_signature_after(&self, member: usize, start: Instant) -> Option<Instant> {
+    pub fn first_signature_after(&self, member: usize, start: Instant) -> Option<Instant> {
         let times = &self.signed_at[member];
         times.get(times.partition_point(|at| *at < start)).copied()
     }

@@ -122,6 +122,11 @@ chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, a participant, a clus
 	scripts/with-build scripts/programs.sh pyralog-node pyralog pyralog-testnet
 	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS) $(SYSTEMS)
 
+.PHONY: links
+links: ## run networks over cut, slow and lossy links and behind NAT, in network namespaces (needs root and nft; 20 minutes)
+	scripts/programs.sh pyralog-node pyralog pyralog-testnet
+	scripts/links.py target/bin
+
 .PHONY: multisite
 multisite: ## simulate multi-site replication, then write to three sites under faults for an hour
 	PYRALOG_TEST_SCALE=$${PYRALOG_TEST_SCALE:-120} scripts/crate.sh test multisite lib --no-capture

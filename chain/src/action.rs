@@ -16,6 +16,7 @@ use pyralog_sql::shared::CatalogCache;
 use crate::action_error::{ActionError, ActionFailure};
 use crate::events;
 use crate::fees::expect_within_supply;
+use crate::history::JAILINGS;
 use crate::membership::MembershipExecutor;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
@@ -238,7 +239,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         writers: Writers,
     ) -> Result<Event, ActionFailure<R::Error>> {
         let key = journal_key(journal);
-        if self.state.get(&key)?.is_some() {
+        if *journal == JAILINGS || self.state.get(&key)?.is_some() {
             return Err(ActionError::JournalExists.into());
         }
         let state = JournalState {

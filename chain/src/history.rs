@@ -7,7 +7,7 @@
 //! Invariant: during block *h*, the journal has the ids of blocks 1 to *h* − 1.
 
 use borsh::BorshDeserialize;
-use pyralog_primitives::action::Writers;
+use pyralog_primitives::action::{Name, Writers};
 use pyralog_primitives::block::Header;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::List;
@@ -24,14 +24,45 @@ use crate::config::ValidatorSets;
 use crate::overlay::{Overlay, StateError, StateReader};
 use crate::rules::Rules;
 
-/// Adds the empty journal of block ids. Nobody has the key of its owner.
-pub(crate) fn write_genesis_state(state: &mut WriteSet) {
-    let journal = JournalState {
+/// Journal with a line of text for each validator that was jailed. Receipts cannot have these events: no
+/// transaction causes them. The first entry creates it.
+pub const JAILINGS: Name = Name::from_static("pyralog.jailings");
+
+/// Returns an empty journal. Nobody has the key of its owner.
+fn empty_journal() -> JournalState {
+    JournalState {
         owner: Address::new([0; Address::BYTES]),
         writers: Writers::Owner,
         entries: Peaks::default(),
+    }
+}
+
+/// Adds the journal of block ids.
+pub(crate) fn write_genesis_state(state: &mut WriteSet) {
+    state.put(journal_key(&BLOCK_HISTORY), &empty_journal());
+}
+
+/// Appends `HEIGHT ADDRESS CAUSE` to the [`JAILINGS`].
+pub(crate) fn record_jailing<R: StateReader>(
+    state: &mut Overlay<R>,
+    height: Height,
+    validator: Address,
+    cause: &str,
+) -> Result<(), StateError<R::Error>> {
+    let key = journal_key(&JAILINGS);
+    let journal = if state.get(&key)?.is_some() {
+        state.require(key)?
+    } else {
+        empty_journal()
     };
-    state.put(journal_key(&BLOCK_HISTORY), &journal);
+    append_to_journal(
+        state,
+        &JAILINGS,
+        journal,
+        format!("{height} {validator} {cause}").as_bytes(),
+    )
+    .expect("a journal has room for all heights");
+    Ok(())
 }
 
 /// Records the parent of a block. A valid block has its certificate if the validators change.

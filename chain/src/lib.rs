@@ -50,6 +50,7 @@ pub use consensus_schedule::{ConsensusChange, ConsensusSchedule};
 pub use evidence::{EvidenceWindow, OverdueElection};
 pub use execute::{BlockContext, ExecutableTransaction, ExecuteError, Execution, ExecutionOutput};
 pub use fork_tree::{ForkCounts, ForkTreeFull, LayeredState, NOT_DURABLE_COUNT_MAX, memory_min};
+pub use history::JAILINGS;
 pub use invalid_block::{CheckError, InvalidBlock, InvalidEvidence};
 pub use invalid_transaction::InvalidTransaction;
 pub use ledger::{FinalizeError, Ledger};

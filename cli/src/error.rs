@@ -54,6 +54,8 @@ pub(crate) enum CliError {
     LongMemberName(String),
     #[error("{} is for the network '{found}', or has an invalid peer address; check the chain id, or run `pyralog network join` again", file.display())]
     MemberOfOtherNetwork { file: PathBuf, found: String },
+    #[error("{} has no stake, unlike other files; all founders pass --stake to `network join`, or none", .0.display())]
+    MemberWithoutStake(PathBuf),
     #[error("{} does not contain a cursor; delete it, and pass --from", .0.display())]
     InvalidCursorFile(PathBuf),
     #[error("unexpected response of the SQL server; use the same version of both programs")]
@@ -201,14 +203,16 @@ pub(crate) enum CliError {
     NoPeerList,
     #[error(
         "the node at {url} is on network {found}, but the genesis document defines network \
-         {expected}; pass the address of the new peer: KEY@IP:PORT"
+         {expected}; pass the address of the new peer: KEY@HOST:PORT"
     )]
     PeerOnOtherNetwork {
         url: String,
         found: GenesisHash,
         expected: GenesisHash,
     },
-    #[error("the node at {url} has no p2p address; pass the address of the new peer: KEY@IP:PORT")]
+    #[error(
+        "the node at {url} has no p2p address; pass the address of the new peer: KEY@HOST:PORT"
+    )]
     NoPeerAddress { url: String },
 
     // The node.

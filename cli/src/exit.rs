@@ -22,6 +22,7 @@ impl CommandError for CliError {
             | Self::KeyLength { .. }
             | Self::LongMemberName(_)
             | Self::MemberOfOtherNetwork { .. }
+            | Self::MemberWithoutStake(_)
             | Self::InvalidCursorFile(_)
             | Self::InvalidTime(_) => Exit::Usage,
             Self::GuardInUse { .. } | Self::LogInUse(_) => Exit::InUse,

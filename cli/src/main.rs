@@ -20,7 +20,6 @@ mod describe;
 mod error;
 mod exit;
 mod guards;
-mod http;
 mod key_name;
 mod keyring;
 mod password;

@@ -89,7 +89,7 @@ impl Genesis {
     }
 
     /// Returns the number of validators that may fail, even if they have the most power.
-    fn tolerated_count(&self) -> usize {
+    pub fn tolerated_count(&self) -> usize {
         let (set, rule) = (self.validator_set(), self.consensus().finality_rule());
         let mut powers: Vec<u64> = set.iter().map(|member| member.power.get()).collect();
         powers.sort_unstable();

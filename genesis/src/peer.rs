@@ -1,7 +1,8 @@
 //! Addresses of bootstrap peers.
 //!
 //! They have the form that a node prints for itself, `KEY@203.0.113.7:26656`, or that of
-//! libp2p, `/ip4/203.0.113.7/tcp/26656/p2p/…`. Only the syntax is checked here; a node finds
+//! libp2p, `/ip4/203.0.113.7/tcp/26656/p2p/…`, also with a host name; or they name a DNS seed,
+//! `/dnsaddr/NAME`. Only the syntax is checked here; a node finds
 //! out by dialing whether a peer is reachable.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -39,6 +40,9 @@ fn check_peer_address(text: &str) -> Result<(), Problem> {
     if let Some((key, address)) = text.split_once('@') {
         return check_key_and_socket(key, address);
     }
+    if let Some(seed) = text.strip_prefix("/dnsaddr/") {
+        return is_host_name(seed).then_some(()).ok_or(Problem::PeerHost);
+    }
     let mut parts = text.split('/').skip(1);
     let mut next = || parts.next().unwrap_or_default();
     if !text.starts_with('/') || !is_host(next(), next()) {
@@ -66,8 +70,21 @@ fn check_key_and_socket(key: &str, address: &str) -> Result<(), Problem> {
     if key.parse::<PublicKey>().is_err() {
         return Err(Problem::PeerKey);
     }
-    let address = address.parse::<SocketAddr>();
-    if address.is_ok_and(|address| address.port() != 0) {
+    // A mistyped IP address is no name.
+    let is_name = |host: &str| {
+        is_host_name(host)
+            && host
+                .bytes()
+                .any(|byte| !byte.is_ascii_digit() && byte != b'.')
+    };
+    let is_named = address
+        .split_once(':')
+        .is_some_and(|(host, port)| is_name(host) && is_port(port));
+    if is_named
+        || address
+            .parse::<SocketAddr>()
+            .is_ok_and(|address| address.port() != 0)
+    {
         Ok(())
     } else {
         Err(Problem::PeerSocket)
@@ -127,10 +144,11 @@ mod tests {
                 assert!(PeerAddress::new(text.as_str()).is_ok(), "{text}");
             }
         }
-        for address in ["203.0.113.7:26656", "[2001:db8::1]:1"] {
+        for address in ["203.0.113.7:26656", "[2001:db8::1]:1", "example.org:1"] {
             let text = format!("{}@{address}", "ab".repeat(32));
             assert!(PeerAddress::new(text.as_str()).is_ok(), "{text}");
         }
+        assert!(PeerAddress::new("/dnsaddr/seed.example.org").is_ok());
         let longest_host = vec!["a".repeat(63); 4].join(".")[..DNS_BYTES_MAX].to_owned();
         let text = format!("/dns4/{longest_host}/tcp/65535/tls/ws/p2p/{ID}");
         assert!(PeerAddress::new(text).is_ok());
@@ -145,7 +163,7 @@ mod tests {
             ("abab@1.2.3.4:1".to_owned(), Problem::PeerKey),
             (format!("{key}@1.2.3.4"), Problem::PeerSocket),
             (format!("{key}@1.2.3.4:0"), Problem::PeerSocket),
-            (format!("{key}@example.org:1"), Problem::PeerSocket),
+            (format!("{key}@1.2.3:1"), Problem::PeerSocket),
             (format!("ip4/1.2.3.4/tcp/1/{p2p}"), Problem::PeerHost),
             (format!("/ip4/1.2.3/tcp/1/{p2p}"), Problem::PeerHost),
             (format!("/ip4/01.2.3.4/tcp/1/{p2p}"), Problem::PeerHost),

@@ -422,13 +422,13 @@ pub enum Problem {
         found: usize,
     },
     /// The part before `@` is no public key.
-    #[error("invalid key before '@'; write KEY@IP:PORT, as the peer prints it")]
+    #[error("invalid key before '@'; write KEY@HOST:PORT, as the peer prints it")]
     PeerKey,
-    /// The part after `@` is no IP address with a port.
-    #[error("invalid address after '@'; write an IP address and a port, like 203.0.113.7:26656")]
+    /// The part after `@` is no host with a port.
+    #[error("invalid address after '@'; write a host and a port, like 203.0.113.7:26656")]
     PeerSocket,
     /// The address has no `@` and does not begin with a host.
-    #[error("invalid peer address; write KEY@IP:PORT, as the peer prints it")]
+    #[error("invalid peer address; write KEY@HOST:PORT, as the peer prints it")]
     PeerHost,
     /// The host is not followed by a port.
     #[error("invalid port after the host; write it like /tcp/26656 or /udp/26656, from 1 to 65535")]
@@ -437,7 +437,7 @@ pub enum Problem {
     #[error("unknown transport between port and peer id; use quic-v1, ws, wss, tls, noise or none")]
     PeerTransport,
     /// The address does not end with a peer id.
-    #[error("invalid peer id; end the address with /p2p/12D3KooW…, or write KEY@IP:PORT")]
+    #[error("invalid peer id; end the address with /p2p/12D3KooW…, or write KEY@HOST:PORT")]
     PeerId,
     /// Two bootstrap peers have the same address.
     #[error("duplicate address: bootstrap[{first}] has it too; remove one")]

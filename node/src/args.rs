@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, ArgGroup, Parser, Subcommand};
 use pyralog_driver::DiscardedRounds;
+use pyralog_light::Checkpoint;
 use pyralog_members::MemberAddresses;
 use pyralog_primitives::{Address, BlockId, Height};
 use pyralog_terminal::Format;
@@ -55,7 +56,7 @@ pub struct Args {
     /// funds are publicly known
     #[arg(long, global = true)]
     pub(crate) dev: bool,
-    /// Use the network of this genesis document
+    /// Use the network of this genesis document: a file, or a URL
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) genesis: Option<PathBuf>,
     #[arg(
@@ -79,6 +80,9 @@ pub struct Args {
     /// Join with these addresses, for clients and for other members [default: database.listen, and port 26659 of this machine]
     #[arg(long, help_heading = CLUSTER, value_name = "HOST:PORT,HOST:PORT", requires = "join")]
     pub(crate) member: Option<MemberAddresses>,
+    /// Start a new node from a snapshot of its peers, trusting this block; `pyralog node status` prints one
+    #[arg(long, help_heading = NETWORK, value_name = "HEIGHT:ID", requires = "genesis", conflicts_with = "join")]
+    pub(crate) checkpoint: Option<Checkpoint>,
     /// Validate with this key from HOME/keys; the members of a cluster take turns
     #[arg(long, help_heading = NETWORK, value_name = "NAME", conflicts_with = "dev", group = "keys")]
     pub(crate) validator_key: Option<String>,
@@ -147,6 +151,7 @@ impl Args {
         first_set([
             ("--validator-key", self.validator_key.is_some()),
             ("--signer", self.signer.is_some()),
+            ("--checkpoint", self.checkpoint.is_some()),
             ("--account-key", self.account_key.is_some()),
             ("--mine", self.mine.is_some()),
             ("--skip-upgrade", self.skip_upgrade.is_some()),
@@ -202,6 +207,7 @@ pub(crate) enum Command {
     Data(Box<DataArgs>),
     /// Run a light client: a local proxy that verifies all that it returns
     #[command(after_help = "\
+Without the URL of a node, it asks the peers of the genesis document.
 The proxy refuses the methods whose results cannot be proved. With --database,
 the tables of that database are in the schema `verified`, where a query can look
 up rows by their primary key.

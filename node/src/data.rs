@@ -21,6 +21,7 @@ use pyralog_terminal::{Console, ConsoleError, Exit, Format, format_table};
 use serde::Serialize;
 
 use self::audit::TamperRow;
+pub(crate) use self::state_sync::Download;
 use self::state_sync::{SnapshotError, StateSyncArgs};
 use crate::args::Args;
 use crate::error::NodeError;

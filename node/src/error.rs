@@ -11,10 +11,12 @@ use pyralog_server::{MemberError, ServerError};
 use pyralog_signer::FileError;
 use pyralog_signer::disk::OpenError as OpenFileError;
 use pyralog_store::replica::OpenError;
+use pyralog_store::replica::snapshot::RestoreError;
 use pyralog_swarm::StartError;
 use pyralog_terminal::{CommandError, ConsoleError};
 
 use crate::abci::AbciError;
+use crate::checkpoint::CheckpointError;
 use crate::data::DataError;
 use crate::roles::RoleError;
 
@@ -27,6 +29,9 @@ pub enum NodeError {
     /// Flags or settings do not fit together.
     #[error("{0}")]
     Usage(String),
+    /// The node cannot start from a checkpoint.
+    #[error(transparent)]
+    Checkpoint(#[from] CheckpointError),
     /// A setting is invalid.
     #[error("{key}: {problem}")]
     Setting {
@@ -75,6 +80,14 @@ pub enum NodeError {
     /// An input file cannot be used.
     #[error(transparent)]
     File(#[from] FileError),
+    /// The genesis document cannot be downloaded.
+    #[error("cannot use the genesis document at {url}: {cause}")]
+    GenesisUrl {
+        /// The URL.
+        url: String,
+        /// The cause.
+        cause: String,
+    },
     /// The genesis document is invalid.
     #[error("{} is not a valid genesis document:\n{mistakes}", path.display())]
     Genesis {
@@ -100,7 +113,7 @@ pub enum NodeError {
     },
     /// A setting contains an invalid peer.
     #[error(
-        "{setting}: {text:?} is not a valid peer; write KEY@IP:PORT, or KEY or IP:PORT if the \
+        "{setting}: {text:?} is not a valid peer; write KEY@HOST:PORT, or KEY or HOST:PORT if the \
          setting requires that"
     )]
     Peer {
@@ -294,6 +307,7 @@ impl CommandError for NodeError {
             Self::Console(error) => error.exit_code(),
             Self::File(error) if error.is_io() => Exit::Io,
             Self::Io { .. }
+            | Self::Checkpoint(CheckpointError::Restore(RestoreError::Disk(_)))
             | Self::NodeKey { .. }
             | Self::Swarm(StartError::File(_))
             | Self::ConsensusData(_) => Exit::Io,
@@ -305,6 +319,8 @@ impl CommandError for NodeError {
             | Self::Abci(_)
             | Self::Log(_)
             | Self::P2pRequired { .. }
+            | Self::GenesisUrl { .. }
+            | Self::Checkpoint(_)
             | Self::Peer { .. }
             | Self::JournalOwner { .. }
             | Self::Traces(_)

@@ -1,5 +1,7 @@
 //! Inputs of a node: network, configuration and validator key.
 
+mod genesis_url;
+
 use std::path::PathBuf;
 
 use pyralog_chain::ConsensusSchedule;
@@ -10,6 +12,7 @@ use pyralog_core::development;
 use pyralog_genesis::{ConsensusKind, GENESIS_BYTES_MAX, Genesis};
 use pyralog_members::Recovery;
 use pyralog_primitives::{BlockId, Height, SecretKey};
+use pyralog_sdk::UrlSource;
 use pyralog_sdk::{NodeClient, NodeEndpoint, NodeUrl};
 use pyralog_signer::{Endpoint, read_token, unlock_key};
 
@@ -51,7 +54,10 @@ impl ChainSpec {
     /// Like [`Self::of`]; `None` if it selects none.
     pub(crate) fn find(args: &Args) -> Result<Option<Self>, NodeError> {
         let (path, document) = match &args.genesis {
-            Some(path) => (path.clone(), read_text(path, GENESIS_BYTES_MAX)?),
+            Some(path) => (
+                path.clone(),
+                read_text(&genesis_url::to_file(path, args)?, GENESIS_BYTES_MAX)?,
+            ),
             None if args.dev => (PathBuf::from("--dev"), development::genesis_document()),
             None => return Ok(None),
         };
@@ -301,6 +307,13 @@ pub(crate) struct RemoteNode {
 }
 
 impl RemoteNode {
+    /// Reports whether the flag, the environment or a local node gives a URL.
+    pub(crate) fn is_given(&self, args: &Args) -> Result<bool, NodeError> {
+        let home = home_directory(args.home.as_ref(), std::env::var_os);
+        let endpoint = NodeEndpoint::select(self.node.as_ref(), home.as_deref())?;
+        Ok(!matches!(endpoint.origin, UrlSource::Default))
+    }
+
     /// Returns a client. Sends no request yet.
     pub(crate) fn connect(&self, args: &Args) -> Result<NodeClient, NodeError> {
         let home = home_directory(args.home.as_ref(), std::env::var_os);

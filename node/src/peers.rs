@@ -1,14 +1,19 @@
 //! Peer-to-peer configuration: node key, peer settings and network identity.
 
 use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use pyralog_config::{Names, P2pSettings};
 use pyralog_core::chain::{ChainHead, ValidatorKey};
+use pyralog_genesis::Genesis;
 use pyralog_p2p::PeerId;
-use pyralog_primitives::{Hash, PublicKey, SecretKey};
-use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, Swarm, SwarmHandle, SwarmSettings};
+use pyralog_primitives::{Hash, SecretKey};
+use pyralog_swarm::{
+    Admission, Clock, ConnectionLimits, DnsNames, Swarm, SwarmHandle, SwarmSettings, WORK_BITS_MAX,
+};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
@@ -36,41 +41,116 @@ pub(crate) async fn join(
             Err(NodeError::P2pRequired { count })
         };
     }
-    let node_key = load_key(home.node_key())?;
-    let genesis = network.genesis.hash();
+    let swarm = swarm_settings(
+        &network.genesis,
+        settings,
+        load_key(home.node_key())?,
+        validator,
+        home.peers(),
+    )?;
+    let starting = runtime.spawn(Swarm::start(swarm));
+    Ok(Some(starting.await.expect("starting does not panic")?))
+}
+
+/// Returns the swarm settings of a full node.
+pub(crate) fn swarm_settings(
+    genesis: &Genesis,
+    settings: &P2pSettings,
+    node_key: SecretKey,
+    validator: Option<&ValidatorKey>,
+    directory: PathBuf,
+) -> Result<SwarmSettings, NodeError> {
     let own = PeerId::new(node_key.public_key());
-    let proof = validator
-        .map(|key| key.prove_node(genesis, own))
-        .transpose()?;
-    let swarm = SwarmSettings {
+    let (mut bootstrap_peers, mut dns) = (Vec::new(), DnsNames::default());
+    let (mut persistent_peers, mut external_addresses) = (Vec::new(), Vec::new());
+    parse_hosts(
+        "p2p.bootstrap_peers",
+        &settings.bootstrap_peers.0,
+        &mut bootstrap_peers,
+        &mut dns.bootstrap_peers,
+    )?;
+    parse_hosts(
+        "p2p.persistent_peers",
+        &settings.persistent_peers.0,
+        &mut persistent_peers,
+        &mut dns.persistent_peers,
+    )?;
+    parse_hosts(
+        "p2p.external_address",
+        &settings.external_address.0,
+        &mut external_addresses,
+        &mut dns.external_addresses,
+    )?;
+    if settings.persistent_peers_only
+        && (settings.persistent_peers.0.is_empty() || !settings.bootstrap_peers.0.is_empty())
+    {
+        return Err(NodeError::Usage("p2p.persistent_peers_only needs p2p.persistent_peers, and no p2p.bootstrap_peers; change one of them".to_owned()));
+    }
+    for peer in genesis
+        .bootstrap()
+        .iter()
+        .filter(|_| !settings.persistent_peers_only)
+    {
+        // A later version may support this address.
+        if parse_hosts(
+            "network.bootstrap",
+            &[peer.to_string()],
+            &mut bootstrap_peers,
+            &mut dns.bootstrap_peers,
+        )
+        .is_err()
+        {
+            tracing::warn!(%peer, "genesis peer ignored: this version supports only TCP and ed25519 keys");
+        }
+    }
+    let is_closed = settings.members_only || settings.persistent_peers_only;
+    let (listen, has_discovery) = (settings.listen, settings.discovery && !is_closed);
+    let dual_stack = (listen.ip() == Ipv6Addr::UNSPECIFIED)
+        .then_some((Ipv4Addr::UNSPECIFIED, listen.port()).into());
+    Ok(SwarmSettings {
         node_key,
-        chain_id: network.genesis.chain_id().to_string(),
-        genesis,
-        validator_proof: proof,
+        chain_id: genesis.chain_id().to_string(),
+        genesis: genesis.hash(),
+        validator_proof: validator
+            .map(|key| key.prove_node(genesis.hash(), own))
+            .transpose()?,
         agent: concat!("pyralog-node/", env!("CARGO_PKG_VERSION")).to_owned(),
-        listen_addresses: vec![settings.listen],
-        external_addresses: parse("p2p.external_address", &settings.external_address)?,
-        bootstrap_peers: bootstrap_peers(network, settings)?,
-        persistent_peers: parse("p2p.persistent_peers", &settings.persistent_peers)?,
+        listen_addresses: [listen].into_iter().chain(dual_stack).collect(),
+        external_addresses,
+        bootstrap_peers,
+        persistent_peers,
         private_peers: parse_peer_ids("p2p.private_peer_ids", &settings.private_peer_ids)?,
         unconditional_peers: parse_peer_ids(
             "p2p.unconditional_peer_ids",
             &settings.unconditional_peer_ids,
         )?,
         allows_private_addresses: settings.allow_private_addresses,
-        has_discovery: settings.discovery,
+        has_discovery,
+        has_lan_discovery: has_discovery
+            && settings.allow_private_addresses
+            && !listen.ip().is_loopback(),
+        has_nat_traversal: has_discovery
+            && settings.nat_traversal
+            && !settings.allow_private_addresses
+            && !listen.ip().is_loopback(),
+        dns,
+        admission: Admission {
+            work_bits: u8::try_from(settings.identity_work_bits).unwrap_or(WORK_BITS_MAX),
+            is_members_only: is_closed,
+        },
+        is_light: false,
         limits: ConnectionLimits {
             outbound_target: settings.outbound_target,
+            outbound_max: (2 * settings.outbound_target)
+                .min(ConnectionLimits::default().outbound_max),
             inbound_max: settings.inbound_max,
             inbound_per_host_max: settings.connections_per_address_max,
             inbound_per_subnet_max: settings.connections_per_subnet_max,
             ..ConnectionLimits::default()
         },
-        directory: home.peers(),
+        directory,
         clock: Clock::system(),
-    };
-    let starting = runtime.spawn(Swarm::start(swarm));
-    Ok(Some(starting.await.expect("starting does not panic")?))
+    })
 }
 
 /// Updates the swarm's validator keys whenever the current or the next set changes, so that it connects
@@ -96,36 +176,31 @@ pub(crate) async fn follow_validators(
     }
 }
 
-/// Returns the bootstrap peers of the genesis document and of the settings.
-fn bootstrap_peers(
-    network: &ChainSpec,
-    settings: &P2pSettings,
-) -> Result<Vec<PeerAddress>, NodeError> {
-    let mut all: Vec<PeerAddress> = parse("p2p.bootstrap_peers", &settings.bootstrap_peers)?;
-    for peer in network.genesis.bootstrap() {
-        if let Ok(address) = peer.as_str().parse() {
-            all.push(address);
-        } else {
-            // A later version may support this address.
-            let peer = peer.as_str();
-            tracing::warn!(
-                peer,
-                "genesis peer ignored: this version supports only addresses with an IP address and \
-                 a TCP port"
-            );
+/// Parses the entries of a setting, each with an IP address or with a name.
+fn parse_hosts<A: FromStr, N: FromStr>(
+    setting: &'static str,
+    texts: &[String],
+    addresses: &mut Vec<A>,
+    names: &mut Vec<N>,
+) -> Result<(), NodeError> {
+    for text in texts {
+        match (text.parse(), text.parse()) {
+            (Ok(address), _) => addresses.push(address),
+            (_, Ok(name)) => names.push(name),
+            _ => {
+                return Err(NodeError::Peer {
+                    setting,
+                    text: text.clone(),
+                });
+            }
         }
     }
-    Ok(all)
+    Ok(())
 }
 
 fn parse_peer_ids(setting: &'static str, texts: &Names) -> Result<BTreeSet<PeerId>, NodeError> {
-    let keys: Vec<PublicKey> = parse(setting, texts)?;
-    Ok(keys.into_iter().map(PeerId::new).collect())
-}
-
-fn parse<T: std::str::FromStr>(setting: &'static str, texts: &Names) -> Result<Vec<T>, NodeError> {
     let parse = |text: &String| {
-        text.parse().map_err(|_| NodeError::Peer {
+        text.parse().map(PeerId::new).map_err(|_| NodeError::Peer {
             setting,
             text: text.clone(),
         })
@@ -134,7 +209,7 @@ fn parse<T: std::str::FromStr>(setting: &'static str, texts: &Names) -> Result<V
 }
 
 /// Reads a key of the node itself, or creates it at the first start.
-fn load_key(path: PathBuf) -> Result<SecretKey, NodeError> {
+pub(crate) fn load_key(path: PathBuf) -> Result<SecretKey, NodeError> {
     if let Some(text) = read_text_if_exists(&path, KEY_TEXT_BYTES_MAX)? {
         let text = Zeroizing::new(text);
         let seed = text.trim().parse::<Hash>();

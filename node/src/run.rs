@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use pyralog_config::{LoadedConfig, LogFormat, Settings};
 use pyralog_core::chain::ValidatorKey;
+use pyralog_light::Checkpoint;
 use pyralog_members::{JoinToken, MemberDir};
 use pyralog_primitives::Address;
 use pyralog_safety::guard::guard_path;
@@ -15,6 +16,7 @@ use tokio::runtime;
 use crate::abci::{self, AbciArgs, AbciCommand, AbciError};
 use crate::args::{Args, Command, ConfigCommand};
 use crate::banner::{Banner, development_text};
+use crate::checkpoint::{self, CheckpointError};
 use crate::cluster::Member;
 use crate::cluster::growth::{self, Founder};
 use crate::cluster::join::accept_invitation;
@@ -117,6 +119,14 @@ fn run_node(args: &Args, token: Option<&JoinToken>) -> Result<(), NodeError> {
     }
     let log = start_log(args, &loaded)?;
     let files = apply_file_limits(&mut settings)?;
+    // Before the node handles signals: until here, they end it at once.
+    if let Some((participant, checkpoint)) = participant
+        .as_ref()
+        .zip(args.checkpoint)
+        .filter(|_| !is_member)
+    {
+        participant.start_from(checkpoint, &home, &settings)?;
+    }
     // Dropped last, because the shutdown may hang until everything else is dropped.
     let mut watch =
         shutdown::start_watchdog().map_err(NodeError::io("start", "the watch".as_ref()))?;
@@ -176,6 +186,28 @@ pub(crate) fn start_runtime(builder: &mut runtime::Builder) -> Result<runtime::R
 }
 
 impl<'a> Participant<'a> {
+    /// Gives a new node the state of a checkpoint.
+    fn start_from(
+        &self,
+        checkpoint: Checkpoint,
+        home: &Home,
+        settings: &Settings,
+    ) -> Result<(), NodeError> {
+        if self.abci.is_some() {
+            return Err(CheckpointError::Unsupported.into());
+        }
+        if home.store().exists() {
+            return Ok(());
+        }
+        checkpoint::restore_store(
+            checkpoint,
+            &self.spec.genesis,
+            home,
+            settings,
+            self.key.as_ref(),
+        )
+    }
+
     /// Checks the flags against the consensus, and unlocks the keys.
     fn new(
         args: &'a Args,

@@ -24,6 +24,8 @@ pub enum Channel {
     Transactions,
     /// Requests for final blocks, and their responses.
     Queries,
+    /// Requests of light clients and of nodes that start from a snapshot, and their responses.
+    Light,
 }
 
 /// Limits of the queue for one peer on one channel.
@@ -39,11 +41,12 @@ pub struct QueueLimits {
 
 impl Channel {
     /// All channels, in order of priority.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Consensus,
         Self::Blocks,
         Self::Transactions,
         Self::Queries,
+        Self::Light,
     ];
 
     /// Returns the position in [`Self::ALL`].
@@ -58,6 +61,7 @@ impl Channel {
             Self::Blocks => "blocks",
             Self::Transactions => "transactions",
             Self::Queries => "queries",
+            Self::Light => "light",
         }
     }
 
@@ -87,6 +91,12 @@ impl Channel {
                 message_bytes_max: MESSAGE_BYTES_MAX,
                 message_count_max: 64,
                 bytes_max: MESSAGE_BYTES_MAX,
+            },
+            // A chunk of a snapshot, or a proof.
+            Self::Light => QueueLimits {
+                message_bytes_max: 4 * MIB,
+                message_count_max: 64,
+                bytes_max: 4 * MIB,
             },
         }
     }

@@ -51,6 +51,12 @@ pub trait Network: Send + 'static {
     /// identify peers permanently.
     fn report(&self, peer: PeerId, reason: &str);
 
+    /// Returns the number of bytes that have arrived from each peer since the last call, also of incomplete messages. A
+    /// network whose messages arrive at once returns none.
+    fn take_received_bytes(&self) -> Vec<(PeerId, ByteCount)> {
+        Vec::new()
+    }
+
     /// Waits for the next event. Returns `None` once the network has shut down.
     ///
     /// Cancel safe: a future that is dropped before it is ready consumes no event, so it

@@ -229,3 +229,29 @@ tests:
         exp_alerts:
           - exp_labels: { job: pyralog, instance: faulty, severity: critical }
             exp_annotations: { summary: The recovered node does not sign yet }
+
+  - interval: 1m
+    input_series:
+      - series: pyralog_consensus_validator_window_missed_blocks{job="pyralog",instance="faulty"}
+        values: 26x60
+      - series: pyralog_consensus_validator_window_missed_blocks_max{job="pyralog",instance="faulty"}
+        values: 50x60
+      - series: pyralog_consensus_validator_window_missed_blocks{job="pyralog",instance="healthy"}
+        values: 25x60
+      - series: pyralog_consensus_validator_window_missed_blocks_max{job="pyralog",instance="healthy"}
+        values: 50x60
+      - series: pyralog_consensus_validator_jailed{job="pyralog",instance="faulty"}
+        values: 1x60
+      - series: pyralog_consensus_validator_jailed{job="pyralog",instance="healthy"}
+        values: 0x60
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: PyralogValidatorNearJail
+        exp_alerts:
+          - exp_labels: { job: pyralog, instance: faulty, severity: critical }
+            exp_annotations: { summary: The validator has missed half of the blocks that it may }
+      - eval_time: 55m
+        alertname: PyralogValidatorJailed
+        exp_alerts:
+          - exp_labels: { job: pyralog, instance: faulty, severity: critical }
+            exp_annotations: { summary: The validator is jailed }

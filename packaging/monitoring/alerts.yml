@@ -52,6 +52,14 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations: { summary: The validator is missing blocks }
+      - alert: PyralogValidatorNearJail
+        expr: 2 * pyralog_consensus_validator_window_missed_blocks > pyralog_consensus_validator_window_missed_blocks_max
+        labels: { severity: critical }
+        annotations: { summary: The validator has missed half of the blocks that it may }
+      - alert: PyralogValidatorJailed
+        expr: pyralog_consensus_validator_jailed == 1
+        labels: { severity: critical }
+        annotations: { summary: The validator is jailed }
       - alert: PyralogDiskFilling
         expr: pyralog_store_free_bytes < 5e9 or predict_linear(pyralog_store_free_bytes[6h], 3 * 86400) < 0
         for: 30m

@@ -141,7 +141,7 @@ impl Net {
         ))
     }
 
-    /// Returns the peer address of a node: `KEY@IP:PORT`.
+    /// Returns the peer address of a node: `KEY@HOST:PORT`.
     pub fn peer(&self, node: &str) -> Result<String, NetError> {
         Ok(self.record.nodes[self.find(node)?].peer())
     }

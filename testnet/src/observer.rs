@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use pyralog_consensus::{Statement, Step};
+use pyralog_driver::RelayMessage;
 use pyralog_driver::block_sync::SyncMessage;
 use pyralog_driver::{BlockMessage, NetworkMessage};
 use pyralog_genesis::Genesis;
@@ -22,7 +23,8 @@ use pyralog_primitives::validators::ValidatorIndex;
 use pyralog_primitives::vote::VoteKind;
 use pyralog_primitives::{Address, Height, PublicKey, SecretKey};
 use pyralog_swarm::{
-    Clock, ConnectionLimits, PeerAddress, StartError, Swarm, SwarmChannel, SwarmSettings,
+    Admission, Clock, ConnectionLimits, DnsNames, PeerAddress, StartError, Swarm, SwarmChannel,
+    SwarmSettings,
 };
 use tokio::sync::oneshot;
 
@@ -90,6 +92,11 @@ impl Observer {
             unconditional_peers: peers.iter().copied().collect(),
             allows_private_addresses: true,
             has_discovery: false,
+            has_lan_discovery: false,
+            has_nat_traversal: false,
+            dns: DnsNames::default(),
+            admission: Admission::default(),
+            is_light: false,
             limits: ConnectionLimits {
                 inbound_per_host_max: 256,
                 inbound_per_subnet_max: 256,
@@ -194,6 +201,11 @@ impl Observations {
                     self.on_signature((node < MEMBER_COUNT).then_some(node), statement);
                 }
             }
+            NetworkMessage::Relay(RelayMessage::Messages(messages)) => {
+                for message in messages.into_vec() {
+                    self.on_message(node, message.into());
+                }
+            }
             NetworkMessage::Block(BlockMessage::Compact(block)) => {
                 self.on_certificate(block.parent_certificate);
             }
@@ -203,7 +215,7 @@ impl Observations {
             NetworkMessage::Sync(SyncMessage::Status { height }) => {
                 self.nodes[node].height = Some(height);
             }
-            NetworkMessage::Block(_) | NetworkMessage::Sync(_) => {}
+            NetworkMessage::Block(_) | NetworkMessage::Sync(_) | NetworkMessage::Relay(_) => {}
         }
     }
 

@@ -44,7 +44,7 @@ pub struct Checkpoint {
 
 /// Error for a text that is not a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0} is not a checkpoint; write HEIGHT:BLOCK_ID, as `pyralog light sync` prints it")]
+#[error("{0} is not a checkpoint; write HEIGHT:BLOCK_ID, as `pyralog node status` prints it")]
 pub struct CheckpointError(String);
 
 /// Part of the trusted voting power that must have signed a header, so that the client skips to it.

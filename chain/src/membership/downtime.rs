@@ -10,6 +10,7 @@ use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{Address, Amount, BasisPoints, BlockCount};
 
 use super::{MembershipExecutor, StateResult, ValidatorState, ValidatorStatus, pro_rata, subtract};
+use crate::history::record_jailing;
 use crate::overlay::StateReader;
 
 impl<R: StateReader> MembershipExecutor<'_, R> {
@@ -75,7 +76,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         for member in absent(&self.rules.validators.last, signers) {
             let mut record = self.validator(member.key.address())?;
             if !record.status.is_punished() {
-                self.jail(parameters, &mut record)?;
+                self.jail(parameters, &mut record, "recovery")?;
                 self.put_validator(&record);
             }
         }
@@ -134,7 +135,7 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
             let slashed = parameters.downtime_slash.of(record.stake);
             record.stake = subtract(record.stake, slashed);
             self.burn(slashed)?;
-            self.jail(parameters, &mut record)?;
+            self.jail(parameters, &mut record, "downtime")?;
         }
         self.put_validator(&record);
         Ok(())
@@ -144,7 +145,9 @@ impl<R: StateReader> MembershipExecutor<'_, R> {
         &mut self,
         parameters: &StakeParameters,
         record: &mut ValidatorState,
+        cause: &str,
     ) -> StateResult<(), R> {
+        record_jailing(self.state, self.height, record.address(), cause)?;
         record.missed = BlockCount::new(0);
         let until = self.time_after(parameters.jail_duration);
         self.remove_candidate(record, ValidatorStatus::Jailed { until })

@@ -185,7 +185,7 @@ pub(crate) struct AddValidator {
 pub(crate) struct AddBootstrapPeer {
     /// Genesis document; - reads standard input and writes standard output
     pub(crate) file: PathBuf,
-    /// Address of the peer: KEY@IP:PORT [default: that of the running node]
+    /// Address of the peer: KEY@HOST:PORT [default: that of the running node]
     pub(crate) peer: Option<PeerAddress>,
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct UnbanPeer {
 
 #[derive(Debug, Args)]
 pub(crate) struct AddPeer {
-    /// Address of the peer: KEY@IP:PORT
+    /// Address of the peer: KEY@HOST:PORT
     pub(crate) address: String,
     #[command(flatten)]
     pub(crate) token: AdminTokenSource,

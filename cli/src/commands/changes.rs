@@ -17,7 +17,7 @@ use super::shared::{TableConnection, connect_to_table};
 use crate::args::FollowChanges;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::http;
+use pyralog_sdk::http;
 use pyralog_sdk::rows::single;
 
 /// Pause after the latest change. Too low: many empty queries. Too high: changes arrive late.

@@ -1,16 +1,21 @@
-//! `pyralog network`: creates a consortium without fees, and checks its members.
+//! `pyralog network`: creates a consortium without fees or a network with staking, and checks its members.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::DirBuilder;
+use std::net::IpAddr;
+use std::net::ToSocketAddrs;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use pyralog_api::PyralogClient;
+use pyralog_genesis::MembershipParameters;
 use pyralog_genesis::document::{
     NewDocument, account_entry, new_document, operator_lines, validator_entry,
 };
 use pyralog_genesis::{ConsensusKind, Genesis, MembershipKind, PeerAddress};
+use pyralog_primitives::Height;
 use pyralog_primitives::staking::{GentxFields, Moniker};
 use pyralog_primitives::state::{MissedBlocksState, StateKey};
 use pyralog_primitives::{Address, Amount, BasisPoints, Hash, PublicKey, Signature};
@@ -26,6 +31,7 @@ use super::membership_state::MembershipState;
 use super::secrets::{random_key, stage_random};
 use crate::args::{JoinNetwork, NetworkCommand, NewNetwork};
 use crate::context::Context;
+use crate::describe::sanitize;
 use crate::error::CliError;
 use crate::key_name::KeyName;
 use crate::password::{self, Purpose};
@@ -58,6 +64,18 @@ struct MemberFile {
     possession: Signature,
     account: Address,
     peer: String,
+    /// `None` in a consortium.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    staking: Option<Staking>,
+}
+
+/// Tokens of a founder of a network with staking.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Staking {
+    stake: Amount,
+    commission: BasisPoints,
+    balance: Amount,
 }
 
 pub(super) fn run(verb: &NetworkCommand, context: &Context<'_>) -> Result<Exit, CliError> {
@@ -119,14 +137,19 @@ fn join(args: &JoinNetwork, context: &Context<'_>) -> Result<(), CliError> {
                 chain_id: network.as_str(),
                 key: public_key,
                 name: name.as_str(),
-                stake: STAKE,
+                stake: args.stake.unwrap_or(STAKE),
                 operator: Some(account.public_key().address()),
-                commission: BasisPoints::ZERO,
+                commission: args.commission,
             }
             .sign_bytes(),
         ),
         account: account.public_key().address(),
         peer: format!("{}@{}", node.public_key(), args.address),
+        staking: args.stake.map(|stake| Staking {
+            stake,
+            commission: args.commission,
+            balance: args.balance,
+        }),
     };
     let dir = context.home()?.join(network.as_str());
     let created = DirBuilder::new().recursive(true).mode(0o700).create(&dir);
@@ -137,7 +160,7 @@ fn join(args: &JoinNetwork, context: &Context<'_>) -> Result<(), CliError> {
     StagedFile::new(&dir.join("node.key"), seed.as_bytes(), Access::Owner)?.publish_new()?;
     StagedFile::new(
         &dir.join("config.toml"),
-        config(args.address).as_bytes(),
+        config(&args.address, args.stake.is_some()).as_bytes(),
         Access::Default,
     )?
     .publish_new()?;
@@ -153,8 +176,19 @@ fn join(args: &JoinNetwork, context: &Context<'_>) -> Result<(), CliError> {
 }
 
 /// Returns the configuration of a node that its peers reach at an address.
-fn config(address: SocketAddr) -> String {
-    let (ip, port) = (address.ip(), address.port());
+fn config(external: &str, is_public: bool) -> String {
+    // A name that does not resolve yet counts as a public IPv4 address.
+    let resolved = external
+        .to_socket_addrs()
+        .ok()
+        .and_then(|addresses| addresses.min_by_key(SocketAddr::is_ipv6));
+    let port = external
+        .rsplit(':')
+        .next()
+        .and_then(|port| port.parse().ok())
+        .expect("the argument is checked");
+    let address = resolved.unwrap_or((Ipv4Addr::UNSPECIFIED, port).into());
+    let ip = address.ip();
     let listen = match address {
         // Members on one machine each have their own loopback address.
         _ if ip.is_loopback() => address,
@@ -166,11 +200,15 @@ fn config(address: SocketAddr) -> String {
     } else {
         Ipv4Addr::LOCALHOST.into()
     };
+    let allows_private = !is_public
+        || match ip {
+            IpAddr::V4(ip) => ip.is_private() || ip.is_loopback() || ip.is_link_local(),
+            IpAddr::V6(ip) => ip.is_unique_local() || ip.is_loopback(),
+        };
     let [rpc, metrics, sql] = [26657, 26660, 25432].map(|port| SocketAddr::new(local, port));
     format!(
         "# `pyralog-node config show` prints all settings.\n\n\
-         [node]\nroles = [\"network\", \"pyramid\"]\n\n\
-         [p2p]\nlisten = \"{listen}\"\nallow_private_addresses = true\n\n\
+         [p2p]\nlisten = \"{listen}\"\nexternal_address = [\"{external}\"]\nallow_private_addresses = {allows_private}\n\n\
          [rpc]\nlisten = \"{rpc}\"\n\n\
          [metrics]\nlisten = \"{metrics}\"\n\n\
          [database]\nlisten = \"{sql}\"\nanchor_interval = \"0s\"\n"
@@ -179,17 +217,29 @@ fn config(address: SocketAddr) -> String {
 
 fn new(args: &NewNetwork, context: &Context<'_>) -> Result<(), CliError> {
     let console = context.console;
+    let files = args.members.iter().map(|path| {
+        Ok((
+            path,
+            json_file::read::<MemberFile>(path, "pyralog network join", console)?,
+        ))
+    });
+    let files = files.collect::<Result<Vec<_>, CliError>>()?;
+    let has_staking = files.iter().any(|(_, member)| member.staking.is_some());
     let template = new_document(&NewDocument {
         chain_id: args.network.clone(),
         time: super::genesis::now(),
         consensus: ConsensusKind::Tendermint,
-        membership: Some(MembershipKind::Members),
+        membership: Some(if has_staking {
+            MembershipKind::Stake
+        } else {
+            MembershipKind::Members
+        }),
     });
     let mut text = String::new();
     for line in template.lines() {
         match PARAMETERS
             .iter()
-            .find(|(name, _)| line.starts_with(&format!("# {name} = ")))
+            .find(|(name, _)| !has_staking && line.starts_with(&format!("# {name} = ")))
         {
             Some((name, value)) => writeln!(text, "{name} = {value}"),
             None => writeln!(text, "{line}"),
@@ -197,9 +247,25 @@ fn new(args: &NewNetwork, context: &Context<'_>) -> Result<(), CliError> {
         .expect("writing to a string cannot fail");
     }
     let amount = |tokens: &str| tokens.parse::<Amount>().expect("it is a number");
-    let mut accounts = Vec::new();
-    for path in &args.members {
-        let member: MemberFile = json_file::read(path, "pyralog network join", console)?;
+    let (mut accounts, mut hosts) = (Vec::new(), BTreeSet::new());
+    for (path, member) in files {
+        let Staking {
+            stake,
+            commission,
+            balance,
+        } = match member.staking {
+            Some(staking) => staking,
+            None if has_staking => return Err(CliError::MemberWithoutStake(path.clone())),
+            None => Staking {
+                stake: STAKE,
+                commission: BasisPoints::ZERO,
+                balance: amount(BALANCE),
+            },
+        };
+        let host = member.peer.split_once('@').unwrap_or_default().1.to_owned();
+        if !hosts.insert(host.clone()) {
+            console.warn(format_args!("two members have the address {host}; correct it in {}, and in the config.toml of that member", path.display()));
+        }
         let peer = PeerAddress::new(member.peer)
             .ok()
             .filter(|_| member.network == args.network.as_str());
@@ -215,11 +281,11 @@ fn new(args: &NewNetwork, context: &Context<'_>) -> Result<(), CliError> {
         text.push_str(&validator_entry(
             &name,
             &member.public_key,
-            STAKE,
+            stake,
             &member.possession,
         ));
-        text.push_str(&operator_lines(Some(member.account), BasisPoints::ZERO));
-        text.push_str(&account_entry(&member.account, amount(BALANCE)));
+        text.push_str(&operator_lines(Some(member.account), commission));
+        text.push_str(&account_entry(&member.account, balance));
         text = insert_bootstrap_peer(&text, &peer)?;
         accounts.push((member.name, member.account));
     }
@@ -227,7 +293,7 @@ fn new(args: &NewNetwork, context: &Context<'_>) -> Result<(), CliError> {
     let genesis = Genesis::parse(&text)
         .map_err(|mistakes| genesis::validation_error(Path::new(&file), mistakes))?;
     StagedFile::new(Path::new(&file), text.as_bytes(), Access::Default)?.publish_new()?;
-    let tolerated = (accounts.len() - 1) / 3;
+    let tolerated = genesis.tolerated_count();
     console.info(format_args!(
         "wrote {file}; send it to all members. Each checks its account in it.\n\
          The network keeps running with {tolerated} of {} members down.",
@@ -264,7 +330,7 @@ enum MemberState {
 
 fn read_members(context: &Context<'_>) -> Result<Vec<Member>, CliError> {
     let (node, state) = (context.node()?, MembershipState::open(context)?);
-    let own = node.request(PyralogClient::node_status)?.validator;
+    let status = node.request(PyralogClient::node_status)?;
     let peers = node.request(PyralogClient::peers)?.connected;
     let mut members = Vec::new();
     for validator in node.request(PyralogClient::validators)?.validators {
@@ -274,7 +340,7 @@ fn read_members(context: &Context<'_>) -> Result<Vec<Member>, CliError> {
             "missed blocks",
         )?;
         let missed_blocks = missed.unwrap_or_default().missed_in_row.get();
-        let is_connected = own == Some(address)
+        let is_connected = status.validator == Some(address)
             || peers
                 .iter()
                 .any(|peer| peer.validator == Some(validator.public_key));
@@ -284,8 +350,22 @@ fn read_members(context: &Context<'_>) -> Result<Vec<Member>, CliError> {
             account: registered.operator,
             validator: address,
             power: validator.power.get(),
-            state: match (is_connected, missed_blocks < MISSED_COUNT_MAX) {
+            state: match (
+                is_connected,
+                missed_blocks < MISSED_COUNT_MAX
+                    && !status
+                        .stall
+                        .as_ref()
+                        .is_some_and(|stall| stall.is_missing(&address)),
+            ) {
                 (true, true) => MemberState::Online,
+                // Its votes are relayed.
+                (false, true)
+                    if missed_blocks == 0
+                        && (status.stall.is_some() || status.height > Height::FIRST) =>
+                {
+                    MemberState::Online
+                }
                 (true, false) => MemberState::NotSigning,
                 (false, _) => MemberState::Missing,
             },
@@ -304,30 +384,42 @@ fn doctor(context: &Context<'_>) -> Result<Exit, CliError> {
         .iter()
         .map(|member| match (member.state, member.missed_blocks) {
             (MemberState::Online, _) => "online".to_owned(),
+            (MemberState::NotSigning, 0) => "connected, but does not vote".to_owned(),
             (MemberState::NotSigning, count) => {
                 format!("connected, but has not signed the last {count} blocks")
             }
-            (MemberState::Missing, _) => "missing: not connected to this node".to_owned(),
+            (MemberState::Missing, _) => "missing: its votes do not reach this node".to_owned(),
         });
     let states: Vec<_> = states.collect();
     let rows = members
         .iter()
         .zip(&states)
         .map(|(member, state)| (member.name.as_str(), state as _));
-    let diagnosis = diagnose(&members, is_raft);
+    let has_staking = matches!(
+        MembershipState::open(context)?.membership.parameters,
+        MembershipParameters::Stake(_)
+    );
+    let diagnosis = diagnose(&members, is_raft, node.stall.is_some(), has_staking);
+    let diagnosis = node
+        .stall
+        .iter()
+        .map(|stall| format!("The chain has stalled: {}.\n", sanitize(&stall.to_string())))
+        .chain([diagnosis])
+        .collect::<String>();
     let text = format!("{}\n{diagnosis}", format_table(&rows.collect::<Vec<_>>()));
     context.console.print(
         &text,
         &json!({ "members": members, "diagnosis": diagnosis }),
     )?;
-    let is_healthy = members
-        .iter()
-        .all(|member| member.state == MemberState::Online);
+    let is_healthy = node.stall.is_none()
+        && members
+            .iter()
+            .all(|member| member.state == MemberState::Online);
     Ok(if is_healthy { Exit::Ok } else { Exit::Runtime })
 }
 
 /// Returns what still works, and what to do.
-fn diagnose(members: &[Member], is_raft: bool) -> String {
+fn diagnose(members: &[Member], is_raft: bool, is_stalled: bool, has_staking: bool) -> String {
     let (online, absent): (Vec<_>, Vec<_>) = members
         .iter()
         .partition(|member| member.state == MemberState::Online);
@@ -342,7 +434,9 @@ fn diagnose(members: &[Member], is_raft: bool) -> String {
     let mut powers: Vec<u128> = online.iter().map(|member| member.power.into()).collect();
     // In the worst case, the largest members fail first.
     powers.sort_unstable();
-    let quorum_size = (1..=powers.len()).find(|count| is_quorum(powers[..*count].iter().sum()));
+    let quorum_size = (1..=powers.len())
+        .find(|count| is_quorum(powers[..*count].iter().sum()))
+        .filter(|_| !is_stalled);
     let mut text = match quorum_size.map(|size| powers.len() - size) {
         None => "Writes have stopped, or this node is cut off from the others.\nReads still work, and proofs of rows from before the last block.\n".to_owned(),
         Some(0) => "Reads, writes and proofs work. If one more member fails, writes stop.\n".to_owned(),
@@ -356,6 +450,9 @@ fn diagnose(members: &[Member], is_raft: bool) -> String {
             " to start the node, and to check its log and firewall.\n",
         ]);
         text.push_str(match quorum_size {
+            Some(_) if has_staking => {
+                "A validator that stays away is jailed; see `pyralog validator status`.\n"
+            }
             Some(_) => "To replace a member for good, run `pyralog gov propose replace-member`.\n",
             None => "The network resumes by itself when enough members are back.\n",
         });

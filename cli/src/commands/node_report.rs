@@ -11,6 +11,8 @@ use serde_json::Value;
 
 use pyralog_sdk::{NodeClient, RequestError};
 
+use super::network::MISSED_COUNT_MAX;
+
 /// Number of concurrent requests. Too low: many validators take long over a slow link. Too high: connections.
 const REQUEST_COUNT_MAX: usize = 8;
 
@@ -30,6 +32,8 @@ pub(super) struct Validator {
     pub(super) view: ValidatorView,
     /// Set if it is the node itself, or one of its peers.
     pub(super) is_connected: bool,
+    /// Set if it has signed a recent block, and no stall waits for it.
+    pub(super) is_signing: bool,
     pub(super) missed_blocks: u64,
     pub(super) missed_in_row: u64,
 }
@@ -65,6 +69,11 @@ impl NodeReport {
                 .any(|peer| peer.validator == Some(view.public_key));
             Validator {
                 is_connected: is_peer || status.validator == Some(view.address),
+                is_signing: missed.missed_in_row.get() < MISSED_COUNT_MAX
+                    && !status
+                        .stall
+                        .as_ref()
+                        .is_some_and(|stall| stall.is_missing(&view.address)),
                 missed_blocks: missed.missed.get(),
                 missed_in_row: missed.missed_in_row.get(),
                 view,

@@ -143,16 +143,20 @@ fn status_text(node: &NodeClient, status: &NodeStatus) -> String {
         Some(address) => address.to_string(),
         None => "none".to_owned(),
     };
-    let state = if status.syncing {
-        "catching up"
-    } else {
-        "in sync"
+    let state = match &status.stall {
+        Some(stall) => format!("stalled: {}", sanitize(&stall.to_string())),
+        None if status.syncing => "catching up".to_owned(),
+        None => "in sync".to_owned(),
     };
     let height = match status.head_height.since(status.height) {
         Some(count) if count.get() > 0 => {
             format!("{}; blocks that are not final yet: {count}", status.height)
         }
         _ => status.height.to_string(),
+    };
+    let checkpoint = match status.height.get() {
+        0 => "none".to_owned(),
+        height => format!("{height}:{}", status.block),
     };
     format_table(&[
         ("node", node.url()),
@@ -165,6 +169,7 @@ fn status_text(node: &NodeClient, status: &NodeStatus) -> String {
         ("peers", &status.peers),
         ("height", &height),
         ("block", &status.block),
+        ("checkpoint", &checkpoint),
         ("time", &format_time(status.time)),
         ("state root", &status.state_root),
         ("oldest", &status.oldest),

@@ -22,8 +22,8 @@ use super::proofs::write_file;
 use crate::args::{TimestampProof, VerifyProof};
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::http;
 use crate::proof_file_error::ProofFileError;
+use pyralog_sdk::http;
 use pyralog_terminal::{Console, input};
 
 /// Media type of a request (RFC 3161, 3.4).

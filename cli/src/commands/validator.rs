@@ -4,6 +4,7 @@ use pyralog_api::PyralogClient;
 use pyralog_chain::ValidatorSets;
 use pyralog_chain::membership::ValidatorStatus;
 use pyralog_genesis::{MembershipParameters, format_time};
+use pyralog_primitives::Amount;
 use pyralog_primitives::action::Action;
 use pyralog_primitives::staking::{Registration, StakingAction};
 use pyralog_primitives::state::StateKey;
@@ -93,7 +94,13 @@ fn show_status(validator: Address, context: &Context<'_>) -> Result<(), CliError
     let power = member.map_or(VotingPower::new(0), |member| member.power);
     let status = match record.status {
         ValidatorStatus::Candidate if member.is_some() => "active".to_owned(),
-        ValidatorStatus::Candidate => "candidate, not in the validator set".to_owned(),
+        ValidatorStatus::Candidate => match &state.membership.parameters {
+            MembershipParameters::Stake(parameters) => format!(
+                "candidate, not in the validator set; next election at height {}",
+                (state.height.get() + 1).next_multiple_of(parameters.epoch_blocks.get())
+            ),
+            MembershipParameters::Members(_) => "candidate, not in the validator set".to_owned(),
+        },
         ValidatorStatus::Jailed { until } => {
             format!("jailed; can unjail from {}", format_time(until))
         }
@@ -121,7 +128,13 @@ fn show_status(validator: Address, context: &Context<'_>) -> Result<(), CliError
             ),
             (
                 "missed",
-                format!("{missed} blocks in this window of {window}"),
+                format!(
+                    "{missed} blocks in this window of {window}; jail after {}",
+                    parameters
+                        .downtime_missed_max
+                        .of(Amount::new(window.get().into()))
+                        .get()
+                ),
             ),
         ]);
     }

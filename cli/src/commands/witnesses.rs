@@ -23,8 +23,8 @@ use super::timestamps::{default_target, read_headers};
 use crate::args::{VerifyProof, WitnessProof};
 use crate::describe::sanitize;
 use crate::error::CliError;
-use crate::http;
 use crate::proof_file_error::ProofFileError;
+use pyralog_sdk::http;
 use pyralog_terminal::files::{Access, StagedFile};
 use pyralog_terminal::{Console, ConsoleError, input};
 

@@ -135,6 +135,15 @@ impl Casper {
         Ok(Received::New)
     }
 
+    /// Reports whether a validator has attested a checkpoint of this epoch or a later one.
+    pub(crate) fn has_attested_since(&self, validator: &Address, epoch: Epoch) -> bool {
+        self.history.get(validator).is_some_and(|history| {
+            history
+                .iter()
+                .any(|one| one.attestation.link.target.epoch >= epoch)
+        })
+    }
+
     /// Iterates over the attestations of a validator that may be for a current epoch.
     fn recent(&self, validator: &Address) -> impl Iterator<Item = &Attestation> {
         // Only three epochs are accepted at a time.

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use pyralog_consensus::{Now, Tick, Verifier};
+use pyralog_primitives::Address;
 use pyralog_primitives::attestation::{Attestation, EpochCheckpoint, Link};
 use pyralog_primitives::block::{Block, Header, Seal};
 use pyralog_primitives::certificate::{Certificate, UNFINALIZED_COUNT_MAX};
@@ -178,6 +179,24 @@ impl<P: Copy + Ord, V: Verifier> ForkEngine<P, V> {
     /// Returns the settings.
     pub const fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// Returns the current epoch, and the validators that have attested neither in it nor in the one before; `None` without
+    /// attestations.
+    pub fn missing_attesters(&self, now: Now) -> Option<(Epoch, Vec<Address>)> {
+        self.settings.consensus.slots()?;
+        let (epoch, set) = (
+            epoch_at(&self.settings, now.time),
+            &self.settings.validators,
+        );
+        let since = Epoch::new(epoch.get().saturating_sub(1));
+        Some((
+            epoch,
+            set.indexes()
+                .filter_map(|index| set.address(index))
+                .filter(|validator| !self.casper.has_attested_since(validator, since))
+                .collect(),
+        ))
     }
 
     /// Returns the id of the head.

@@ -17,6 +17,7 @@ use pyralog_primitives::{Address, BlockId, Height, Round, Signature};
 use crate::rules::Rules;
 use crate::settings::Settings;
 use crate::view_change::ViewChanges;
+use crate::view_change::is_justified;
 use crate::votes::HeightVoteSet;
 
 /// State of one height.
@@ -438,7 +439,7 @@ impl HeightState {
             return;
         }
         let justification = proposal.justification.as_ref();
-        if !self.is_justified::<R>(&signed, justification) {
+        if !is_justified::<R>(&self.validators, &signed, justification) {
             return;
         }
         let was_prepared =

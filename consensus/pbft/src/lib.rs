@@ -69,3 +69,4 @@ mod votes;
 pub use pbft::Pbft;
 pub use rules::{PaperRules, Rules};
 pub use settings::Settings;
+pub use view_change::is_justified;

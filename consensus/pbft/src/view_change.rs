@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use pyralog_consensus::{Effect, Justification, Message, QuorumCertificate, Statement, ViewChange};
 use pyralog_primitives::codec::List;
+use pyralog_primitives::validators::ValidatorSet;
 use pyralog_primitives::vote::SignedProposal;
 use pyralog_primitives::{Address, Round, Signature, VotingPower};
 
@@ -136,20 +137,13 @@ impl HeightState {
 
     /// Returns the first later round that some correct validator may have requested.
     fn round_to_join<R: Rules>(&self) -> Option<Round> {
-        let power = self.power::<R>(self.view_changes.after_round(self.round));
+        let power = total_power::<R>(&self.validators, self.view_changes.after_round(self.round));
         let is_honest = self.validators.has_honest(power);
         let rounds = self
             .view_changes
             .after_round(self.round)
             .map(|wish| wish.round);
         rounds.min().filter(|_| is_honest)
-    }
-
-    fn power<'a, R: Rules>(&self, wishes: impl Iterator<Item = &'a ViewChange>) -> VotingPower {
-        let weight = |wish: &ViewChange| R::voting_power(&self.validators, &wish.validator);
-        let weights = wishes.filter_map(weight).map(VotingPower::get);
-        // Cannot overflow: one view change of each validator of a bounded set.
-        VotingPower::new(weights.sum())
     }
 
     /// Starts the round timer once a quorum has requested this round or a later one. The
@@ -162,7 +156,10 @@ impl HeightState {
             .view_changes
             .for_round(self.round)
             .map(|(wish, _)| wish);
-        let power = self.power::<R>(here.chain(self.view_changes.after_round(self.round)));
+        let power = total_power::<R>(
+            &self.validators,
+            here.chain(self.view_changes.after_round(self.round)),
+        );
         if !has_quorum && R::is_quorum(&self.validators, power) {
             self.stage = Stage::Entering { has_quorum: true };
             self.set_round_timer(effects);
@@ -171,7 +168,7 @@ impl HeightState {
             .view_changes
             .for_round(self.round)
             .map(|(wish, _)| wish);
-        let may_propose = R::is_quorum(&self.validators, self.power::<R>(here));
+        let may_propose = R::is_quorum(&self.validators, total_power::<R>(&self.validators, here));
         if may_propose && self.is_primary() && self.justification.is_none() {
             let justification = self.new_justification();
             let chosen = R::required_proposal(&justification);
@@ -194,33 +191,41 @@ impl HeightState {
             prepared_proof: proof,
         }
     }
+}
 
-    /// Reports whether the proposer may propose this block.
-    pub(crate) fn is_justified<R: Rules>(
-        &self,
-        proposal: &SignedProposal,
-        justification: Option<&Justification>,
-    ) -> bool {
-        let round = proposal.round;
-        let Some(justification) = justification else {
-            return round == Round::FIRST;
-        };
-        let wishes = &justification.view_changes;
-        let latest = wishes.iter().filter_map(|wish| wish.prepared).max();
-        let proved = justification
-            .prepared_proof
-            .as_ref()
-            .map(QuorumCertificate::prepared);
-        let is_in_order = wishes.is_sorted_by(|one, next| one.validator < next.validator);
-        let is_for_round = wishes.iter().all(|wish| wish.round == round);
-        let power = self.power::<R>(wishes.iter());
-        round > Round::FIRST
-            && is_in_order
-            && is_for_round
-            && R::is_quorum(&self.validators, power)
-            && latest == proved
-            && latest.is_none_or(|latest| latest.round < round)
-            && R::required_proposal(justification)
-                .is_none_or(|chosen| chosen.value == proposal.value)
-    }
+/// Reports whether the proposer may propose this block.
+pub fn is_justified<R: Rules>(
+    validators: &ValidatorSet,
+    proposal: &SignedProposal,
+    justification: Option<&Justification>,
+) -> bool {
+    let round = proposal.round;
+    let Some(justification) = justification else {
+        return round == Round::FIRST;
+    };
+    let wishes = &justification.view_changes;
+    let latest = wishes.iter().filter_map(|wish| wish.prepared).max();
+    let proved = justification
+        .prepared_proof
+        .as_ref()
+        .map(QuorumCertificate::prepared);
+    let is_in_order = wishes.is_sorted_by(|one, next| one.validator < next.validator);
+    let is_for_round = wishes.iter().all(|wish| wish.round == round);
+    let power = total_power::<R>(validators, wishes.iter());
+    round > Round::FIRST
+        && is_in_order
+        && is_for_round
+        && R::is_quorum(validators, power)
+        && latest == proved
+        && latest.is_none_or(|latest| latest.round < round)
+        && R::required_proposal(justification).is_none_or(|chosen| chosen.value == proposal.value)
+}
+
+fn total_power<'a, R: Rules>(
+    validators: &ValidatorSet,
+    wishes: impl Iterator<Item = &'a ViewChange>,
+) -> VotingPower {
+    let weights = wishes.filter_map(|wish| R::voting_power(validators, &wish.validator));
+    // Cannot overflow: one view change of each validator of a bounded set.
+    VotingPower::new(weights.map(VotingPower::get).sum())
 }

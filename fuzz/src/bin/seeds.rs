@@ -192,11 +192,7 @@ fn stark_proof() -> Vec<u8> {
 /// Returns a hello without a proof, and one with a proof, which need not be valid to be
 /// decoded.
 fn hellos() -> [Vec<u8>; 2] {
-    let bare = Hello {
-        version: Version::V1,
-        genesis: GenesisHash::ZERO,
-        proof: None,
-    };
+    let bare = Hello::new(GenesisHash::ZERO);
     let proof = ValidatorProof {
         validator: PublicKey::new([1; PublicKey::BYTES]),
         signature: Signature::new([2; Signature::BYTES]),

@@ -43,7 +43,7 @@ pub use methods::{PyralogClient, PyralogServer};
 pub use node_views::{
     BlockView, CheckStatus, CheckView, ConfirmationsView, GenesisView, HealthView, Limits,
     MiningJobView, NodeStatus, ReceiptView, SNAPSHOT_CHUNK_BYTES, SnapshotChunk, SnapshotView,
-    ValidatorView, ValidatorsView,
+    StallView, ValidatorView, ValidatorsView, WaitingView,
 };
 pub use openapi::{ROUTES, Route, http_status, openapi_document};
 pub use openrpc::openrpc_document;

@@ -170,7 +170,7 @@ pub(crate) const METHODS: &[Method] = &[
     method::<bool>("pyralog_unbanPeer", "Lifts a ban. Needs the admin token.",
         &[required::<PublicKey>("peer", PUBLIC_KEY)], "true if the peer was banned"),
     method::<()>("pyralog_addPeer", "Adds a peer to dial. Needs the admin token.",
-        &[required::<String>("address", "KEY@IP:PORT")], "null"),
+        &[required::<String>("address", "KEY@HOST:PORT")], "null"),
     method::<QueryResult>("pyralog_executeSql",
         "Runs one SQL statement in the database of the node and commits it. Needs the admin token.",
         &[required::<String>("sql", "statement, with $1, $2, … for parameters"),

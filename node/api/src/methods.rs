@@ -228,7 +228,7 @@ pub trait Pyralog {
     #[method(name = "unbanPeer", with_extensions)]
     async fn unban_peer(&self, peer: PublicKey) -> Result<bool, ErrorObjectOwned>;
 
-    /// Adds a peer to dial: `KEY@IP:PORT`. Needs the admin token.
+    /// Adds a peer to dial: `KEY@HOST:PORT`. Needs the admin token.
     #[method(name = "addPeer", with_extensions)]
     async fn add_peer(&self, address: String) -> Result<(), ErrorObjectOwned>;
 

@@ -1,5 +1,7 @@
 //! Response types about the node and its chain.
 
+use std::fmt;
+
 use pyralog_genesis::Parameters;
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
@@ -41,6 +43,9 @@ pub struct NodeStatus {
     pub oldest: Height,
     /// Set if the node is behind the network and syncing.
     pub syncing: bool,
+    /// Set while no block has become final for too long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stall: Option<StallView>,
     /// Number of connected peers.
     pub peers: u32,
     /// Number of transactions in the mempool and in final blocks that are not durable on
@@ -52,6 +57,91 @@ pub struct NodeStatus {
     pub suggested_tip: Amount,
     /// Validator address of this node, if it is a validator.
     pub validator: Option<Address>,
+}
+
+/// Stall of a chain, as a node sees it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StallView {
+    /// Time without a final block.
+    pub seconds: u64,
+    /// The height that is not decided.
+    pub height: Height,
+    /// Votes that the height waits for; absent if the node does not see any, as under proof of work.
+    pub waiting: Option<WaitingView>,
+}
+
+/// Step that a height waits in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct WaitingView {
+    /// Round in which most of the power is; for attestations, the epoch.
+    pub round: u64,
+    /// `view_change`, `proposal`, `prevote`, `precommit` or `attestation`.
+    pub step: String,
+    /// Validators from which the node has nothing for this step.
+    pub missing: Vec<Address>,
+    /// Their names, in the same order.
+    pub missing_names: Vec<String>,
+    /// Power of the other validators.
+    pub present_power: VotingPower,
+    /// Power of all validators.
+    pub total_power: VotingPower,
+}
+
+impl StallView {
+    /// Reports whether the stall lacks a vote of this validator.
+    pub fn is_missing(&self, validator: &Address) -> bool {
+        self.waiting
+            .as_ref()
+            .is_some_and(|waiting| waiting.missing.contains(validator))
+    }
+}
+
+impl fmt::Display for StallView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        /// Number of validators that the text names.
+        const NAMED_COUNT_MAX: usize = 8;
+        write!(
+            f,
+            "no new block for {} s, at height {}",
+            self.seconds, self.height
+        )?;
+        let Some(WaitingView {
+            round,
+            step,
+            missing,
+            missing_names,
+            present_power,
+            total_power,
+        }) = &self.waiting
+        else {
+            return Ok(());
+        };
+        let unit = if step == "attestation" {
+            "epoch"
+        } else {
+            "round"
+        };
+        write!(
+            f,
+            ", {unit} {round}, step {step}: {present_power} of {total_power} voting power is present"
+        )?;
+        for (index, (validator, name)) in missing
+            .iter()
+            .zip(missing_names)
+            .take(NAMED_COUNT_MAX)
+            .enumerate()
+        {
+            write!(
+                f,
+                "{} {name} ({validator})",
+                if index == 0 { "; missing:" } else { "," }
+            )?;
+        }
+        match missing.len().saturating_sub(NAMED_COUNT_MAX) {
+            0 => Ok(()),
+            count => write!(f, " and {count} more"),
+        }
+    }
 }
 
 /// Results of the health checks of a node.

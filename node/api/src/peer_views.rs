@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Peers of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeersView {
-    /// Address for peers: `KEY@IP:PORT`; `None` if peer-to-peer networking is disabled.
+    /// Address for peers: `KEY@HOST:PORT`; `None` if peer-to-peer networking is disabled.
     pub address: Option<String>,
     /// Connected peers.
     pub connected: Vec<PeerView>,
@@ -22,7 +22,7 @@ pub struct PeersView {
 pub struct PeerView {
     /// Public key.
     pub peer: PublicKey,
-    /// Address of the connection.
+    /// Address of the connection, or `private`.
     pub address: String,
     /// Set if this node dialed the peer.
     pub outbound: bool,

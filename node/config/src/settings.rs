@@ -167,15 +167,16 @@ settings! {
     p2p: P2pSettings {
         /// Connect to other nodes.
         enabled: bool = "true", ANY;
-        /// Listen address for peers.
+        /// Listen address for peers. `[::]:PORT` accepts both IPv6 and IPv4.
         listen: SocketAddr = "0.0.0.0:26656", ANY;
         /// External address to advertise to peers if it differs from the listen address,
-        /// for example behind a NAT router: IP:PORT.
+        /// for example behind a NAT router: HOST:PORT.
         external_address: Names = "", ANY;
-        /// Bootstrap peers, in addition to those of the genesis document: KEY@IP:PORT, as
-        /// printed in the startup banner of a node.
+        /// Bootstrap peers, in addition to those of the genesis document: KEY@HOST:PORT,
+        /// as printed in the startup banner of a node, or a DNS seed: /dnsaddr/NAME.
         bootstrap_peers: Names = "", ANY;
-        /// Peers to stay connected to: KEY@IP:PORT. For a validator, all others.
+        /// Peers to stay connected to: KEY@HOST:PORT. For a validator, others or its
+        /// sentries.
         persistent_peers: Names = "", ANY;
         /// Public keys of peers whose addresses are not shared with other peers.
         private_peer_ids: Names = "", ANY;
@@ -186,8 +187,28 @@ settings! {
         /// false, the node knows only the configured peers and those that connect to it.
         discovery: bool = "true", ANY;
         /// Accept peer addresses of private networks and of this machine, which other
-        /// nodes may be unable to reach.
+        /// nodes may be unable to reach, and discover peers in the local network.
         allow_private_addresses: bool = "false", ANY;
+        /// Behind NAT, find out the public address, and accept connections by hole
+        /// punching. With a public address, help other nodes with that. Needs discovery,
+        /// and is off with private addresses.
+        nat_traversal: bool = "true", ANY;
+        /// Bits of proof of work that the keys of peers must have; each doubles the cost
+        /// of a key. Peers do the work by themselves, in some seconds at most.
+        identity_work_bits: u32 = "0",
+            at_least(8, "the work costs nothing; use 0")
+                .at_most(26, "peers refuse to do the work")
+                .or_zero();
+        /// Admit only the nodes of current validators, and persistent and unconditional
+        /// peers. Turns discovery off.
+        members_only: bool = "false", ANY;
+                /// For a validator behind sentries: connect only to persistent and
+        /// unconditional peers. Turns discovery off.
+        persistent_peers_only: bool = "false", ANY;
+        /// Serve headers, proofs and snapshots to peers that are light clients or start
+        /// from a checkpoint, with at most a quarter of one core. Writes a snapshot when
+        /// one is needed.
+        serve_light_clients: bool = "true", ANY;
         /// Number of outbound connections that the node tries to maintain.
         outbound_target: u32 = "16",
             at_least(1, "the node depends on inbound connections")
@@ -357,7 +378,7 @@ settings! {
                 .or_zero();
         /// Number of blocks between snapshots, from which other nodes can start with
         /// `pyralog-node data state-sync`. Two are retained, each as large as the state.
-        /// 0 disables snapshots. `pyralog-node abci` has a flag instead.
+        /// With 0, only peers cause snapshots. `pyralog-node abci` has a flag instead.
         snapshot_interval: BlockCount = "0",
             at_least(4, "a snapshot is deleted before a node has downloaded it")
                 .at_most(1_000_000_000, "the node never writes one; use 0")

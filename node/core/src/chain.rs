@@ -105,7 +105,7 @@ pub use miner::{Miner, MinerSettings};
 pub use proposal_delay::{proposal_delay, verifier_timeout};
 pub use replication::RecoveredChain;
 pub use signer::{GuardedKey, NodeSigner, RemoteSignerError, ValidatorKey};
-pub use snapshot_writer::SnapshotWriter;
+pub use snapshot_writer::{SnapshotDemand, SnapshotWriter};
 
 use crate::pool::PoolHandle;
 use crate::sync_status::SyncStatus;

@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+pub use pyralog_driver::{AwaitedStep, RoundState};
+use pyralog_primitives::ByteCount;
 use pyralog_primitives::Height;
 
 /// Sync status as known to the driver, whose thread is its only writer.
@@ -13,6 +15,8 @@ pub struct SyncStatus {
     target: AtomicU64,
     /// Current height and the time at which it was reached.
     last_progress: Mutex<(Height, Instant)>,
+    round_state: Mutex<Option<RoundState>>,
+    received_bytes: AtomicU64,
 }
 
 impl Default for SyncStatus {
@@ -20,6 +24,8 @@ impl Default for SyncStatus {
         Self {
             is_behind: AtomicBool::new(false),
             target: AtomicU64::new(0),
+            round_state: Mutex::default(),
+            received_bytes: AtomicU64::new(0),
             last_progress: Mutex::new((Height::default(), Instant::now())),
         }
     }
@@ -43,6 +49,31 @@ impl SyncStatus {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         moved.1.elapsed()
+    }
+
+    /// Returns the step that the next height waits in; `None` if only miners decide it, or another member of the cluster.
+    pub fn round_state(&self) -> Option<RoundState> {
+        self.round_state
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    pub(crate) fn set_round_state(&self, state: Option<RoundState>) {
+        *self
+            .round_state
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = state;
+    }
+
+    /// Returns the number of bytes that block sync has received.
+    pub fn received_bytes(&self) -> ByteCount {
+        ByteCount::new(self.received_bytes.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn add_received(&self, bytes: ByteCount) {
+        self.received_bytes
+            .fetch_add(bytes.get(), Ordering::Relaxed);
     }
 
     /// Updates the status from the driver: the height that is being decided, the height

@@ -25,14 +25,18 @@
 //! - a false claim costs at most a few request timeouts: after two failures in a row
 //!   (silent, busy or empty) the claimed height of a peer is ignored until it delivers
 //!   blocks. Only verified certificates prove the height of the chain;
+//! - a request times out only if its response makes too little progress, or a probe shows that its peer is slower than the
+//!   link. So a slow link carries each block once;
 //! - a peer is reported only for a response that is invalid independently of the state of
 //!   this node. Slow and busy peers get no requests for a while.
 //!
 //! Failure model: any number of peers may be Byzantine. As long as one honest peer
 //! responds, all blocks arrive, because peers with fewer failures get requests first.
 
+mod link;
 mod message;
 mod peers;
+mod probes;
 mod response;
 mod sync;
 

@@ -182,6 +182,13 @@ impl Candidates {
         self.body(block).or(last)
     }
 
+    /// Reports whether a block is complete, and the engine has asked for its check.
+    pub(crate) fn is_complete_and_proposed(&self, block: &BlockId) -> bool {
+        self.records.get(block).is_some_and(|one| {
+            one.body().is_some() && (one.check.is_some() || one.validity != Validity::Unknown)
+        })
+    }
+
     /// Returns a complete block without its transactions.
     pub(crate) fn compact_block(&mut self, block: &BlockId) -> Option<Arc<CompactBlock>> {
         let last = self.last_final.as_mut().filter(|(last, _)| last == block);

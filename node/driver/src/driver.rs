@@ -4,7 +4,9 @@ mod blocks;
 mod effects;
 mod forks;
 mod heights;
+mod late_votes;
 mod receive;
+mod relay;
 mod short_ids;
 mod startup_sync;
 mod sync;
@@ -12,6 +14,7 @@ mod sync;
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::block_sync::{BlockSync, DeferredResponse, RequestId, SyncMessage, VerifiedBlock};
+use crate::relay::{INVENTORY_INTERVAL, Relay, Source};
 use pyralog_consensus::{Effect, Engine, Input, Now, Record, Tick, Timer};
 use pyralog_genesis::Consensus;
 use pyralog_p2p::PeerId;
@@ -52,6 +55,7 @@ pub type EngineSwitch<E> = fn(&mut E, &Consensus, Option<Address>);
 
 /// Drives one consensus engine. See the [crate].
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Driver<E, S, D> {
     settings: Settings,
     engine: E,
@@ -80,6 +84,9 @@ pub struct Driver<E, S, D> {
     /// Set if the mempool has reported pending transactions.
     has_pending: bool,
     durable_height: Height,
+    /// Set while the engine waits for a block that the ledger was not asked for yet.
+    is_build_requested: bool,
+    relay: Relay,
     candidates: Candidates,
     reconstructions: Reconstructions,
     /// The last final block.
@@ -135,6 +142,12 @@ enum TimerKind {
     StartupSync,
     /// Wakes the engine for forks.
     Forks,
+    /// Sends the inventory of the relay.
+    Inventory,
+    /// Passes the stored messages to the engine again.
+    Redelivery,
+    /// Ends the wait for the precommits of the parent.
+    LateVotes,
 }
 
 impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
@@ -179,6 +192,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             discarded_rounds: None,
             has_pending: false,
             durable_height: durable,
+            is_build_requested: false,
+            relay: Relay::default(),
             candidates: Candidates::default(),
             reconstructions: Reconstructions::default(),
             last_final_block: None,
@@ -196,7 +211,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             effects: VecDeque::new(),
             commands: Vec::new(),
         };
+        driver.relay.advance(&driver.current);
         if settings.has_peers {
+            driver.set_timer(TimerKind::Inventory, INVENTORY_INTERVAL);
             driver.set_timer(TimerKind::Status, STATUS_INTERVAL);
             driver.start_startup_sync();
             driver.start_height_if_ready()?;
@@ -229,6 +246,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             self.handle_events(events)?;
             self.run(DiskSyncPolicy::WhenIdle)?;
         }
+        self.flush_relay();
         Ok(std::mem::take(&mut self.commands))
     }
 
@@ -290,7 +308,12 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         for event in events {
             match event {
                 Event::Received { from, message } => match *message {
-                    NetworkMessage::Consensus(message) => messages.push((from, message)),
+                    NetworkMessage::Consensus(message) => {
+                        messages.push((Source::Signer(from), message));
+                    }
+                    NetworkMessage::Relay(message) => {
+                        self.on_relay_message(from, message, &mut messages);
+                    }
                     NetworkMessage::Block(message) => self.on_block_message(from, message)?,
                     NetworkMessage::Sync(message) => self.on_sync_message(from, message)?,
                 },
@@ -299,6 +322,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         }
         self.on_consensus_messages(messages);
         self.fire_timers()?;
+        self.build_if_requested();
+        // Peers need not wait for the disk.
+        self.flush_relay();
         if self.forks.is_some() {
             self.apply_synced_block()?;
             self.start_height_if_ready()?;
@@ -311,18 +337,22 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             Event::Connected(peer) => {
                 self.peers.add(peer);
                 self.sync.on_connected(peer);
+                self.relay.on_connected(peer);
+                self.send_inventory(Recipients::Peer(peer));
                 self.send(Recipients::Peer(peer), self.status_message());
                 self.step_forks(pyralog_forks::Input::Connected(peer))?;
             }
             Event::Disconnected(peer) => {
                 self.step_forks(pyralog_forks::Input::Disconnected(peer))?;
                 self.peers.remove(peer);
+                self.relay.on_disconnected(peer);
                 self.candidates.remove_holder(&peer);
                 self.sync.on_disconnected(peer);
                 self.request_if_behind();
                 self.check_startup_sync()?;
             }
             Event::Received { .. } => {} // Handled together, see above.
+            Event::Receiving { from, bytes } => self.sync.on_receiving(from, bytes, self.now.tick),
             Event::TransactionPending => {
                 self.has_pending = true;
                 self.inputs.push_back(Input::TransactionPending);
@@ -402,6 +432,9 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             match wake {
                 TimerKind::Engine(timer) => self.inputs.push_back(Input::Timer(timer)),
                 TimerKind::Sync => self.on_sync_timer()?,
+                TimerKind::Inventory => self.on_inventory_timer(),
+                TimerKind::Redelivery => self.redeliver(true),
+                TimerKind::LateVotes => self.build_if_requested(),
                 TimerKind::Status => {
                     self.send(Recipients::All, self.status_message());
                     self.set_timer(TimerKind::Status, STATUS_INTERVAL);

@@ -59,8 +59,10 @@ pub struct HeightContext {
     pub era: Era,
     /// Last height before a scheduled upgrade or change of the consensus.
     pub era_end: Option<Height>,
-    /// Validators that the certificate of the previous block lacks, if that counts as downtime.
+    /// Validators that the certificate of the previous block lacks.
     pub absent_voters: Vec<Address>,
+    /// Set if validators are jailed for downtime.
+    pub has_staking: bool,
 }
 
 impl HeightContext {
@@ -87,6 +89,14 @@ pub enum Event {
         from: PeerId,
         /// The message.
         message: Box<NetworkMessage>,
+    },
+    /// Bytes of a peer have arrived on the queries channel, perhaps only a part of a message. The host reports them several
+    /// times a second.
+    Receiving {
+        /// The peer.
+        from: PeerId,
+        /// Number of bytes since the last such event.
+        bytes: ByteCount,
     },
     /// Transactions are pending.
     TransactionPending,
@@ -175,9 +185,8 @@ pub enum DriverCommand {
         /// Set to build a block without transactions.
         is_empty: bool,
     },
-    /// Adds the precommit of this validator to the certificate that its next block includes. It must keep its order
-    /// with [`DriverCommand::Build`].
-    AddOwnVote(Vote),
+    /// Adds precommits to the certificate that the next block includes. It must keep its order with [`DriverCommand::Build`].
+    AddLateVotes(Vec<Vote>),
     /// Executes a block. The host responds with [`Event::Checked`].
     Check(FullBlock),
     /// Builds a block that needs a seal. The host responds with [`Event::BuiltUnsealed`]. This command and the
@@ -242,6 +251,8 @@ pub enum DriverCommand {
         from: Height,
         /// Maximum number of blocks.
         count: BlockCount,
+        /// Maximum length of the response, unless it has only one block.
+        bytes_max: ByteCount,
     },
     /// Verifies a response with final blocks. The host responds with [`Event::Verified`].
     Verify(BlocksResponse),

@@ -175,6 +175,11 @@ impl<R: StateReader> Executor<R> {
             era: rules.era(),
             era_end: rules.config.era_end(),
             absent_voters: self.absent_voters(),
+            has_staking: rules
+                .config
+                .membership
+                .as_ref()
+                .is_some_and(|one| one.kind() == MembershipKind::Stake),
             height: height.expect("a block each nanosecond reaches the last height in 584 years"),
             parent_has_transactions: last.is_some_and(|block| !block.transactions.is_empty()),
             validators: Arc::new(sets.current.clone()),
@@ -189,15 +194,10 @@ impl<R: StateReader> Executor<R> {
 
     fn absent_voters(&self) -> Vec<Address> {
         let rules = self.ledger.rules();
-        let has_staking = rules
-            .config
-            .membership
-            .as_ref()
-            .is_some_and(|one| one.kind() == MembershipKind::Stake);
         let Some(LastBlock {
             certificate: Certificate::Quorum { signers, .. },
             ..
-        }) = self.last_block.as_ref().filter(|_| has_staking)
+        }) = &self.last_block
         else {
             return Vec::new();
         };
@@ -208,8 +208,8 @@ impl<R: StateReader> Executor<R> {
             .collect()
     }
 
-    /// Adds a precommit with a valid signature to the certificate that the next block includes, if it belongs there.
-    pub fn add_vote(&mut self, vote: Vote) {
+    /// Adds precommits with valid signatures to the certificate that the next block includes, if they belong there.
+    pub fn add_votes(&mut self, mut late: Vec<Vote>) {
         let Some(LastBlock { certificate, .. }) = &mut self.last_block else {
             return;
         };
@@ -218,13 +218,8 @@ impl<R: StateReader> Executor<R> {
             validators,
             ..
         } = self.ledger.rules();
-        if vote.sign_bytes(*genesis) != certificate.sign_bytes(*genesis) {
-            return;
-        }
-        let votes = certificate
-            .votes(&validators.last)
-            .into_iter()
-            .chain([vote]);
+        late.retain(|vote| vote.sign_bytes(*genesis) == certificate.sign_bytes(*genesis));
+        let votes = certificate.votes(&validators.last).into_iter().chain(late);
         let votes: BTreeMap<_, _> = votes.map(|vote| (vote.validator, vote.signature)).collect();
         if let Certificate::Quorum {
             signers,

@@ -18,6 +18,8 @@
 //!                       logs   guard                           store
 //! ```
 //!
+//! Each node relays the messages and blocks of the validators: see `relay.rs`.
+//!
 //! Where the chain has forks (proof of work and proof of stake), a [`pyralog_forks::ForkEngine`] takes the
 //! place of the engine. Block sync and finalization stay the same: see `driver/forks.rs`.
 //!
@@ -54,6 +56,7 @@ mod executor;
 mod logs;
 mod message;
 mod peers;
+mod relay;
 mod signer;
 mod standby;
 pub mod tx_gossip;
@@ -72,5 +75,6 @@ pub use logs::{ConsensusLogs, ConsensusLogsError};
 pub use message::{BlockMessage, CompactBlock, NetworkMessage, TRANSACTIONS_RESPONSE_BYTES_MAX};
 pub use pyralog_consensus::Now;
 pub use pyralog_safety::wal::Salt;
+pub use relay::{AwaitedStep, Inventory, RelayMessage, RoundState};
 pub use signer::{LocalSigner, SignError, Signer};
 pub use standby::Standby;

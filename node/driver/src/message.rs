@@ -4,6 +4,7 @@
 //! of them in its mempool, and requests the rest.
 
 use crate::block_sync::SyncMessage;
+use crate::relay::RelayMessage;
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_consensus::Message;
 use pyralog_p2p::Channel;
@@ -28,6 +29,8 @@ const OVERHEAD_BYTES_MAX: usize = 1024 * 1024;
 pub enum NetworkMessage {
     /// Message of a consensus engine.
     Consensus(Message),
+    /// Message of the relay.
+    Relay(RelayMessage),
     /// Message about a block that is being decided.
     Block(BlockMessage),
     /// Message about final blocks.
@@ -38,7 +41,7 @@ impl NetworkMessage {
     /// Returns the channel of the message.
     pub const fn channel(&self) -> Channel {
         match self {
-            Self::Consensus(_) => Channel::Consensus,
+            Self::Consensus(_) | Self::Relay(_) => Channel::Consensus,
             Self::Block(_) => Channel::Blocks,
             Self::Sync(_) => Channel::Queries,
         }
@@ -48,19 +51,25 @@ impl NetworkMessage {
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Self::Consensus(message) => message.encode(),
+            Self::Relay(message) => message.encode(),
             Self::Block(message) => message.encode(),
             Self::Sync(message) => message.encode(),
         }
     }
 
-    /// Decodes a message of this channel. Fails for the transactions channel, whose
-    /// messages the mempool handles.
+    /// Decodes a message of this channel. Fails for the channels of transactions and of light
+    /// clients, which the driver does not handle.
     pub fn decode(channel: Channel, bytes: &[u8]) -> Result<Self, DecodeError> {
         match channel {
+            Channel::Consensus if bytes.first() >= Some(&RelayMessage::NUMBER_MIN) => {
+                RelayMessage::decode(bytes).map(Self::Relay)
+            }
             Channel::Consensus => Message::decode(bytes).map(Self::Consensus),
             Channel::Blocks => BlockMessage::decode(bytes).map(Self::Block),
             Channel::Queries => SyncMessage::decode(bytes).map(Self::Sync),
-            Channel::Transactions => Err(DecodeError::Trailing { bytes: bytes.len() }),
+            Channel::Transactions | Channel::Light => {
+                Err(DecodeError::Trailing { bytes: bytes.len() })
+            }
         }
     }
 }
@@ -68,6 +77,12 @@ impl NetworkMessage {
 impl From<Message> for NetworkMessage {
     fn from(message: Message) -> Self {
         Self::Consensus(message)
+    }
+}
+
+impl From<RelayMessage> for NetworkMessage {
+    fn from(message: RelayMessage) -> Self {
+        Self::Relay(message)
     }
 }
 
@@ -128,7 +143,7 @@ impl Canonical for BlockMessage {
 const _: () = {
     assert!(BlockMessage::ENCODED_BYTES_MAX <= Channel::Blocks.limits().message_bytes_max);
     assert!(pyralog_forks::Message::ENCODED_BYTES_MAX < BlockMessage::ENCODED_BYTES_MAX);
-    assert!(Message::ENCODED_BYTES_MAX <= Channel::Consensus.limits().message_bytes_max);
+    assert!(RelayMessage::ENCODED_BYTES_MAX <= Channel::Consensus.limits().message_bytes_max);
     assert!(BLOCK_TRANSACTION_COUNT_MAX * (Hash::BYTES) < BlockMessage::ENCODED_BYTES_MAX);
     assert!(BLOCK_TRANSACTION_COUNT_MAX * 8 + Certificate::ENCODED_BYTES_MAX < OVERHEAD_BYTES_MAX);
 };

@@ -36,6 +36,7 @@ impl Standby {
                     request,
                     from,
                     count,
+                    bytes_max,
                 }) = *message
                 {
                     return Some(if self.peers.try_charge_blocks(peer, now) {
@@ -44,6 +45,7 @@ impl Standby {
                             request,
                             from,
                             count,
+                            bytes_max,
                         }
                     } else {
                         DriverCommand::Send {

@@ -1,13 +1,22 @@
 //! Health checks of the node.
 
+mod standing;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::time::Instant;
 
+use self::standing::{Standing, Trouble, log_jailings};
 use pyralog_api::{CheckStatus, CheckView, HealthView};
+use pyralog_api::{StallView, WaitingView};
+use pyralog_consensus::Step;
 use pyralog_core::chain::{Clock, Feed};
+use pyralog_core::sync_status::AwaitedStep;
 use pyralog_core::sync_status::SyncStatus;
+use pyralog_genesis::Genesis;
 use pyralog_kv::DiskSpace;
+use pyralog_primitives::Address;
 use pyralog_primitives::{DurationMs, TimestampMs};
 use pyralog_store::Store;
 use pyralog_swarm::SwarmHandle;
@@ -15,18 +24,28 @@ use pyralog_telemetry::health::{Check, CheckState, HealthReport};
 use pyralog_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
+use crate::reads::validator_views;
+
 /// Interval at which the node checks free disk space and peers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The chain counts as stuck if no block has arrived for this many block intervals …
 const STUCK_INTERVALS: u64 = 10;
+/// … or, where validators attest epochs, for this many times the usual age of the last final block, …
+const STUCK_EPOCH_INTERVALS: u64 = 3;
+
 /// … and for at least this time.
 const STUCK_MIN: DurationMs = DurationMs::new(10_000);
 /// Maximum time by which a block may be ahead of the clock: each block has a later
 /// timestamp than its parent.
 const CLOCK_LAG_MAX: DurationMs = DurationMs::new(500);
 
+/// Interval at which the log repeats a stall. Too low: it hides other events. Too high: the end of the log lacks it.
+const STALL_LOG_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Inputs of the health checks.
 pub struct Health {
+    /// Genesis document.
+    pub genesis: Genesis,
     /// Store of the chain.
     pub store: Arc<Store>,
     /// Publishes durable blocks.
@@ -39,6 +58,8 @@ pub struct Health {
     pub started: TimestampMs,
     /// Set while the free disk space is below its reserve.
     pub is_disk_low: Arc<AtomicBool>,
+    /// Validator of the node.
+    pub validator: Option<Address>,
     /// Set if a remote signer has the validator key.
     pub has_remote_signer: bool,
     /// Runs the checks of the other roles of the node.
@@ -46,10 +67,14 @@ pub struct Health {
 }
 
 impl Health {
-    /// Checks disk space and peers every second until the node stops.
+    /// Checks disk space, peers, the chain and the validator every second until the node stops.
     pub async fn run(self: Arc<Self>, peers: Option<SwarmHandle>, mut stop: watch::Receiver<bool>) {
+        let (mut stall_logged_at, mut logged_trouble, mut jailing_count) = (None, None, None);
         loop {
             self.check_disk_space();
+            self.log_stall(&mut stall_logged_at);
+            self.check_standing(&mut logged_trouble);
+            log_jailings(&self.store, &mut jailing_count, self.syncing.is_syncing());
             if let Some(peers) = &peers {
                 self.update_peer_metrics(peers);
             }
@@ -57,6 +82,40 @@ impl Health {
                 _ = stop.wait_for(|stop| *stop) => return,
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
             }
+        }
+    }
+
+    fn log_stall(&self, logged_at: &mut Option<Instant>) {
+        match self.stall() {
+            Some(_) if logged_at.is_some_and(|at| at.elapsed() < STALL_LOG_INTERVAL) => {}
+            Some(stall) => {
+                *logged_at = Some(Instant::now());
+                tracing::warn!("{stall}");
+            }
+            None if logged_at.take().is_some() && !self.syncing.is_syncing() => {
+                tracing::info!(height = %self.feed.head().height, "the chain continues");
+            }
+            None => {}
+        }
+    }
+
+    fn standing(&self) -> Option<Standing> {
+        Standing::read(&self.store, &self.feed.head(), self.validator?)
+    }
+
+    /// Updates the metrics of the validator, and logs new trouble. The past of a node that syncs is no news.
+    fn check_standing(&self, logged: &mut Option<Trouble>) {
+        let Some(standing) = self.standing().filter(|_| !self.syncing.is_syncing()) else {
+            return;
+        };
+        let trouble = standing.trouble();
+        self.metrics.consensus.set_standing(
+            trouble == Some(Trouble::Jailed),
+            standing.missed,
+            standing.missed_max,
+        );
+        if std::mem::replace(logged, trouble) < trouble {
+            tracing::warn!("{standing}");
         }
     }
 
@@ -108,6 +167,14 @@ impl Health {
             self.has_remote_signer
                 .then(|| check("signer", self.signer_state())),
         );
+        checks.extend(self.standing().map(|standing| {
+            check(
+                "validator",
+                standing
+                    .trouble()
+                    .map_or(CheckState::Ok, |_| CheckState::Warn(standing.to_string())),
+            )
+        }));
         checks.extend((self.other_checks)());
         HealthReport { checks }
     }
@@ -161,29 +228,76 @@ impl Health {
         }
     }
 
-    fn chain_state(&self) -> CheckState {
-        let interval = self
-            .feed
-            .head()
-            .rules
-            .config
-            .consensus
-            .current
-            .finality_delay();
-        let limit = (interval.get() * STUCK_INTERVALS).max(STUCK_MIN.get());
-        if self.syncing.is_syncing() {
-            return self.syncing_state(DurationMs::new(limit));
-        }
+    /// Returns the time without a final block after which the chain counts as stuck.
+    fn stall_limit(&self) -> DurationMs {
+        let consensus = self.feed.head().rules.config.consensus.current;
+        let count = if consensus.slots().is_some() {
+            STUCK_EPOCH_INTERVALS
+        } else {
+            STUCK_INTERVALS
+        };
+        DurationMs::new(consensus.finality_delay().get() * count).max(STUCK_MIN)
+    }
+
+    /// Returns the stall of the chain, if it has one and the node is not behind it.
+    pub(crate) fn stall(&self) -> Option<StallView> {
         let head = self.feed.head();
-        let since = head.time.max(self.started);
-        let age = Clock::now().get().saturating_sub(since.get());
-        if age <= limit {
-            return CheckState::Ok;
+        let age = Clock::now()
+            .get()
+            .saturating_sub(head.time.max(self.started).get());
+        if self.syncing.is_syncing() || age <= self.stall_limit().get() {
+            return None;
         }
-        let (height, seconds) = (head.height, age / 1000);
-        CheckState::Failed(format!(
-            "no new block for {seconds} s, since height {height}; see the log for the cause"
-        ))
+        let height = head.height.next()?;
+        let waiting = self
+            .syncing
+            .round_state()
+            .filter(|state| state.height == height)
+            .map(|state| {
+                let (round, step) = match state.step {
+                    AwaitedStep::Round(round, Step::ViewChange) => {
+                        (round.get().into(), "view_change")
+                    }
+                    AwaitedStep::Round(round, Step::Proposal) => (round.get().into(), "proposal"),
+                    AwaitedStep::Round(round, Step::Prevote) => (round.get().into(), "prevote"),
+                    AwaitedStep::Round(round, Step::Precommit) => (round.get().into(), "precommit"),
+                    AwaitedStep::Epoch(epoch) => (epoch.get(), "attestation"),
+                };
+                // The check `store` reports a failed read.
+                let views = validator_views(&self.genesis, &head.rules.validators.current, |key| {
+                    self.store.get(key)
+                })
+                .unwrap_or_default();
+                let name_of = |address: &Address| {
+                    views
+                        .iter()
+                        .find(|view| view.address == *address)
+                        .map(|view| view.name.clone())
+                        .unwrap_or_default()
+                };
+                WaitingView {
+                    round,
+                    step: step.to_owned(),
+                    missing_names: state.missing.iter().map(name_of).collect(),
+                    missing: state.missing,
+                    present_power: state.present_power,
+                    total_power: state.total_power,
+                }
+            });
+        Some(StallView {
+            seconds: age / 1000,
+            height,
+            waiting,
+        })
+    }
+
+    fn chain_state(&self) -> CheckState {
+        if self.syncing.is_syncing() {
+            return self.syncing_state(self.stall_limit());
+        }
+        self.stall().map_or(CheckState::Ok, |stall| {
+            CheckState::Failed(stall.to_string())
+        })
     }
 
     /// Returns the state of a syncing node. The check fails if no blocks arrive, whatever
@@ -201,7 +315,7 @@ impl Health {
         }
         let seconds = still.as_secs();
         CheckState::Failed(format!(
-            "{what}; no new block for {seconds} s, see the log for the cause"
+            "{what}; no new block for {seconds} s, see pyralog node peers list"
         ))
     }
 

@@ -23,6 +23,7 @@ mod errors;
 mod gateway;
 mod graphql;
 pub mod health;
+pub mod light_peers;
 mod methods;
 mod middleware;
 mod peers;

@@ -28,7 +28,11 @@ pub(crate) fn view(context: &RpcContext) -> PeersView {
 pub fn peer_view(peer: pyralog_swarm::PeerInfo) -> PeerView {
     PeerView {
         peer: peer.peer.get(),
-        address: peer.remote_address.to_string(),
+        address: if peer.is_private {
+            "private".to_owned()
+        } else {
+            peer.remote_address.to_string()
+        },
         outbound: peer.direction == Direction::Outbound,
         connected_at: peer.connected_at,
         reputation: peer.reputation.get(),
@@ -88,6 +92,10 @@ pub(crate) fn add(
     address: &str,
 ) -> Result<(), RpcError> {
     let handle = authorized_swarm(context, caller)?;
+    if let Ok(name) = address.parse() {
+        handle.add_peer_name(name);
+        return Ok(());
+    }
     let address = address.parse::<PeerAddress>().map_err(|error| {
         let message = format!("{}: {error}", excerpt(address));
         RpcError::new(RpcErrorKind::InvalidParams, "no_peer_address", message)

@@ -62,6 +62,7 @@ pub(crate) async fn node_status(context: &RpcContext) -> NodeStatus {
         state_root: head.state_root,
         oldest: context.store.oldest(),
         syncing: context.is_syncing(),
+        stall: context.health.stall(),
         peers: u32::try_from(context.peers().len()).unwrap_or(u32::MAX),
         pending: u32::try_from(pending).unwrap_or(u32::MAX),
         // Simulations run on the last final block, and the next block follows the head.

@@ -29,7 +29,7 @@ pub(crate) fn chunk(
     let read = context
         .snapshots
         .as_ref()
-        .map(|dir| dir.read_chunk(height, index));
+        .map(|dir| dir.read_checked_chunk(height, index));
     match read {
         Some(Ok(data)) if !data.is_empty() => {
             Ok(SnapshotChunk::new(data).expect("CHUNK_BYTES equals SNAPSHOT_CHUNK_BYTES"))

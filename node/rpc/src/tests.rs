@@ -67,6 +67,8 @@ fn test_context() -> TestContext {
     let settings = Layers::new().load().unwrap().into_settings().rpc;
     let feed = Arc::new(Feed::new(head));
     let health = Health {
+        genesis: genesis.clone(),
+        validator: None,
         store: Arc::clone(&store),
         feed: Arc::clone(&feed),
         metrics: Arc::clone(&metrics),

@@ -89,7 +89,7 @@ impl SignerError {
     }
 }
 
-/// Parses `KEY`, or the `KEY@IP:PORT` that a node prints.
+/// Parses `KEY`, or the `KEY@HOST:PORT` that a node prints.
 fn parse_node_key(text: &str) -> Result<PublicKey, <PublicKey as FromStr>::Err> {
     text.split_once('@').map_or(text, |(key, _)| key).parse()
 }

@@ -9,11 +9,11 @@
 use std::io::{self, Cursor, Read};
 use std::path::PathBuf;
 
-use pyralog_api::{PyralogClient, SNAPSHOT_CHUNK_BYTES, SnapshotView};
+use pyralog_api::{PyralogClient, SNAPSHOT_CHUNK_BYTES};
 use pyralog_genesis::ConsensusKind;
-use pyralog_primitives::Height;
+use pyralog_primitives::{ByteCount, Height};
 use pyralog_store::replica::snapshot::{RestoreError, TrustedBlock, restore};
-use pyralog_terminal::{Console, ProgressBar, format_table};
+use pyralog_terminal::{Console, format_table};
 use serde_json::json;
 
 use pyralog_sdk::verifying::LightClientError;
@@ -57,6 +57,8 @@ pub enum SnapshotError {
         "the snapshot is {size_mib} MiB, the limit is {size_mib_max} MiB; if the state is that large, raise --max-size"
     )]
     TooLarge { size_mib: u64, size_mib_max: u32 },
+    #[error("the download has failed: {0}; nothing was restored")]
+    Download(io::Error),
     #[error("{0}; nothing was restored; use another node")]
     Invalid(RestoreError),
     #[error(transparent)]
@@ -120,12 +122,18 @@ fn restore_newest(
     }
     let trusted = verify_block(&mut verifier, snapshot.height)?;
 
-    let mut download = Download::new(node, snapshot, console);
+    let mut progress = console.progress_bar("downloading", snapshot.size.get());
+    let mut download = Download::new(snapshot.size, |index| {
+        progress.set(u64::from(index) * SNAPSHOT_CHUNK_BYTES as u64);
+        let chunk =
+            node.request_with_backoff(|client| client.snapshot_chunk(snapshot.height, index));
+        Ok(chunk.map_err(io::Error::other)?.to_vec())
+    });
     let restored = restore(&mut download, &trusted, &genesis, store);
-    if let Some(error) = download.error.take() {
-        return Err(error);
+    if let Some(error) = download.into_error() {
+        return Err(SnapshotError::Download(error).into());
     }
-    drop(download);
+    drop(progress);
     restored.map_err(|error| match error {
         RestoreError::Invalid(_) => SnapshotError::Invalid(error),
         RestoreError::ExternalApplication => SnapshotError::Unsupported(error),
@@ -162,59 +170,52 @@ fn verify_block(verifier: &mut VerifyingClient, height: Height) -> Result<Truste
 }
 
 /// Reader that requests the chunks of a snapshot one after the other.
-struct Download<'a> {
-    node: &'a NodeClient,
-    snapshot: SnapshotView,
+pub(crate) struct Download<F> {
+    request_chunk: F,
     chunk: Cursor<Vec<u8>>,
     next_index: u32,
-    received_bytes: u64,
-    progress: ProgressBar<'a>,
+    remaining_bytes: u64,
     /// Cause of a failed read.
-    error: Option<DataError>,
+    error: Option<io::Error>,
 }
 
-impl<'a> Download<'a> {
-    fn new(node: &'a NodeClient, snapshot: SnapshotView, console: &'a Console) -> Self {
+impl<F: FnMut(u32) -> io::Result<Vec<u8>>> Download<F> {
+    pub(crate) fn new(size: ByteCount, request_chunk: F) -> Self {
         Self {
-            node,
-            snapshot,
+            request_chunk,
             chunk: Cursor::default(),
             next_index: 0,
-            received_bytes: 0,
-            progress: console.progress_bar("downloading", snapshot.size.get()),
+            remaining_bytes: size.get(),
             error: None,
         }
     }
 
-    fn request_chunk(&mut self) -> Result<(), DataError> {
-        let (height, index) = (self.snapshot.height, self.next_index);
-        let chunk = self
-            .node
-            .request_with_backoff(|client| client.snapshot_chunk(height, index))
-            .map_err(pyralog_sdk::Error::from)?;
+    pub(crate) fn into_error(self) -> Option<io::Error> {
+        self.error
+    }
+
+    fn next_chunk(&mut self) -> io::Result<()> {
+        let chunk = (self.request_chunk)(self.next_index)?;
         // Short chunks would let the node draw out the download.
-        let expected =
-            (self.snapshot.size.get() - self.received_bytes).min(SNAPSHOT_CHUNK_BYTES as u64);
+        let expected = self.remaining_bytes.min(SNAPSHOT_CHUNK_BYTES as u64);
         if chunk.len() as u64 != expected {
-            return Err(pyralog_sdk::Error::from(LightClientError::WrongResponse(
-                "a chunk of the wrong size",
-            ))
-            .into());
+            return Err(io::Error::other(
+                "the node has returned a chunk of the wrong size",
+            ));
         }
-        self.chunk = Cursor::new(chunk.to_vec());
+        self.chunk = Cursor::new(chunk);
         self.next_index += 1;
-        self.received_bytes += expected;
-        self.progress.set(self.received_bytes);
+        self.remaining_bytes -= expected;
         Ok(())
     }
 }
 
-impl Read for Download<'_> {
+impl<F: FnMut(u32) -> io::Result<Vec<u8>>> Read for Download<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let is_drained = self.chunk.position() == self.chunk.get_ref().len() as u64;
         if is_drained
-            && self.received_bytes < self.snapshot.size.get()
-            && let Err(error) = self.request_chunk()
+            && self.remaining_bytes > 0
+            && let Err(error) = self.next_chunk()
         {
             self.error = Some(error);
             return Err(io::Error::other("the download failed"));

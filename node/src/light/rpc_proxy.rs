@@ -22,10 +22,11 @@ use pyralog_io::text::sanitize;
 use pyralog_sdk::verifying::{decode, parent_height};
 use pyralog_sdk::{Error, NodeClient, REQUEST_TIMEOUT, RequestError, VerifyingClient};
 
+use super::peer_bridge::PeerBridge;
 use crate::error::NodeError;
 
 /// Maximum timeout of `pyralog_waitTransaction`, as in a node.
-const WAIT_MAX: DurationMs = DurationMs::new(60_000);
+pub(super) const WAIT_MAX: DurationMs = DurationMs::new(60_000);
 /// Maximum number of connections. Each request takes a thread.
 const CONNECTION_COUNT_MAX: u32 = 64;
 
@@ -33,6 +34,8 @@ struct Proxy {
     verifier: Arc<Mutex<VerifyingClient>>,
     /// Client for requests that must not hold the verifier.
     node: NodeClient,
+    /// Set if the node is a peer.
+    bridge: Option<Arc<PeerBridge>>,
 }
 
 /// Parameters of a request, by position or by name.
@@ -45,7 +48,7 @@ enum ProxyError {
     Response(Box<Error>),
 }
 
-const HANDLERS: [(&str, Handler); 13] = [
+const HANDLERS: [(&str, Handler); 14] = [
     ("pyralog_status", |proxy, _| proxy.status()),
     ("pyralog_genesis", |proxy, _| {
         Ok(json!(proxy.verifier().genesis_view()?))
@@ -78,6 +81,13 @@ const HANDLERS: [(&str, Handler); 13] = [
             .verifier()
             .proof_file(&params.get(0, "subject")?)?)))
     }),
+    // An estimate: it decides only the fee limit that the client offers.
+    ("pyralog_simulateTransaction", |proxy, params| {
+        let (body, signature) = (params.get(0, "body")?, params.get(1, "signature")?);
+        Ok(json!(proxy.node.request(|client| {
+            client.simulate_transaction(body, signature)
+        })?))
+    }),
     ("pyralog_submitTransaction", |proxy, params| {
         proxy.submit(params.get(0, "transaction")?)
     }),
@@ -89,10 +99,15 @@ const HANDLERS: [(&str, Handler); 13] = [
     }),
 ];
 
-pub(super) fn methods(verifier: &Arc<Mutex<VerifyingClient>>, node: NodeClient) -> Methods {
+pub(super) fn methods(
+    verifier: &Arc<Mutex<VerifyingClient>>,
+    node: NodeClient,
+    bridge: Option<Arc<PeerBridge>>,
+) -> Methods {
     let mut module = RpcModule::new(Proxy {
         verifier: Arc::clone(verifier),
         node,
+        bridge,
     });
     let document = openrpc_document(env!("CARGO_PKG_VERSION"));
     for method in document["methods"].as_array().into_iter().flatten() {
@@ -109,7 +124,12 @@ pub(super) fn methods(verifier: &Arc<Mutex<VerifyingClient>>, node: NodeClient) 
         let respond =
             move |params: Params<'_>, proxy: Arc<Proxy>, _| -> Result<Value, ErrorObjectOwned> {
                 let handler = handler.ok_or_else(|| unverifiable(name))?;
-                Ok(handler(&proxy, &Arguments(params.parse()?)).map_err(RpcError::from)?)
+                let result = handler(&proxy, &Arguments(params.parse()?));
+                // Also after "not found", which a peer can claim falsely.
+                if let (Err(ProxyError::Response(error)), Some(bridge)) = (&result, &proxy.bridge) {
+                    bridge.on_failure(!matches!(**error, Error::Node(RequestError::Rpc(_))));
+                }
+                Ok(result.map_err(RpcError::from)?)
             };
         module
             .register_blocking_method(name, respond)
@@ -223,6 +243,7 @@ impl Proxy {
             state_root: header.state_root,
             oldest: Height::new(0),
             syncing: false,
+            stall: None,
             peers: 0,
             pending: 0,
             base_fee,

@@ -9,7 +9,7 @@ use pyralog_chain::mempool::Limits;
 use pyralog_config::Settings;
 use pyralog_core::chain::{
     AbciThread, ChainComponents, ChainHead, Channels, Clock, Committer, Duties, Feed, Miner,
-    NodeSigner, SnapshotWriter, ValidatorKey, proposal_delay, verifier_timeout,
+    NodeSigner, SnapshotDemand, SnapshotWriter, ValidatorKey, proposal_delay, verifier_timeout,
 };
 use pyralog_core::pool::{self, Pool, PoolHandle};
 use pyralog_core::sync_status::SyncStatus;
@@ -22,7 +22,7 @@ use pyralog_p2p::Channel;
 use pyralog_primitives::{Round, VotingPower};
 use pyralog_rpc::health::Health;
 use pyralog_rpc::{AdminToken, AppQueries, RpcContext, Server, SubscriptionBudget, WebConsole};
-use pyralog_rpc::{PuzzleGate, QueryService};
+use pyralog_rpc::{PuzzleGate, QueryService, light_peers};
 use pyralog_server::ServerHandle;
 use pyralog_session::Services;
 use pyralog_store::Store;
@@ -36,6 +36,7 @@ use tokio::sync::watch;
 
 use crate::abci::{self, CometBft};
 use crate::chain_tables::{ChainTables, Sources};
+use crate::checkpoint::{check_store, warn_if_expired};
 use crate::cluster::Member;
 use crate::error::NodeError;
 use crate::file_limits::FileLimits;
@@ -124,6 +125,9 @@ impl<'a> OpenNetwork<'a> {
                 .map_err(NodeError::io("replace", &home.store()))?;
         }
         let replica = open(spec, home, settings, node.files)?;
+        if let Some(checkpoint) = node.args.checkpoint {
+            check_store(checkpoint, replica.store(), &home.store())?;
+        }
         check_schedule(spec, &replica.ledger.rules().config.consensus)?;
         let app = abci::connect_app(&settings.consensus, &spec.genesis, &replica, home).await?;
         let (rpc_listener, rpc) = bind(settings.rpc.listen, Purpose::RPC, false)?;
@@ -140,6 +144,9 @@ impl<'a> OpenNetwork<'a> {
             .transpose()?
             .map(|(listener, address)| (WebConsole::new(listener, &spec.genesis), address));
         let head = ChainHead::load(&replica)?;
+        if node.args.checkpoint.is_none() {
+            warn_if_expired(&spec.genesis, head.time);
+        }
         set_initial_metrics(&telemetry.metrics, &head, replica.store());
         let pool = start_pool(settings, &head, replica.store(), &telemetry.metrics)?;
         threads.0.extend(pool.threads);
@@ -156,6 +163,7 @@ impl<'a> OpenNetwork<'a> {
             is_disk_low: Arc::default(),
             is_standby: Arc::default(),
             syncing: Arc::default(),
+            snapshot_demand: Arc::default(),
             clock: Clock::start(),
             stop: tasks.stop.subscribe(),
         };
@@ -267,11 +275,14 @@ impl<'a> OpenNetwork<'a> {
                     swarm.as_ref().map(channels),
                 )?);
                 if let Some(swarm) = &swarm {
-                    tasks.running.spawn(peers::follow_validators(
-                        swarm.handle(),
-                        shared.feed.subscribe(),
-                        shared.stop.clone(),
-                    ));
+                    // A swarm that knows no validators admits only the configured peers.
+                    if !settings.p2p.persistent_peers_only {
+                        tasks.running.spawn(peers::follow_validators(
+                            swarm.handle(),
+                            shared.feed.subscribe(),
+                            shared.stop.clone(),
+                        ));
+                    }
                     let gossip = tx_gossip::run(
                         swarm.channel(Channel::Transactions),
                         shared.pool.clone(),
@@ -299,6 +310,8 @@ impl<'a> OpenNetwork<'a> {
             }
         };
         let health = Arc::new(Health {
+            genesis: spec.genesis.clone(),
+            validator: key.as_ref().map(|key| key.public_key().address()),
             has_remote_signer: matches!(key, Some(ValidatorKey::Remote(..))),
             store: Arc::clone(&shared.store),
             feed: Arc::clone(&shared.feed),
@@ -341,15 +354,21 @@ impl<'a> OpenNetwork<'a> {
             stop: shared.stop,
             settings: settings.rpc.clone(),
         };
+        let context = Arc::new(context);
+        if let Some(swarm) = &swarm {
+            let demand = settings
+                .p2p
+                .serve_light_clients
+                .then_some(shared.snapshot_demand);
+            tasks.running.spawn(light_peers::serve(
+                swarm.channel(Channel::Light),
+                Arc::clone(&context),
+                demand,
+            ));
+        }
         let (console, console_address) = self.console.unzip();
         Ok(Network {
-            server: pyralog_rpc::serve(
-                self.rpc_listener,
-                console,
-                Arc::new(context),
-                puzzles,
-                shared.clock,
-            ),
+            server: pyralog_rpc::serve(self.rpc_listener, console, context, puzzles, shared.clock),
             threads: std::mem::take(&mut threads.0),
             store: shared.store,
             feed: shared.feed,
@@ -382,6 +401,7 @@ struct SharedHandles {
     is_disk_low: Arc<AtomicBool>,
     is_standby: Arc<AtomicBool>,
     syncing: Arc<SyncStatus>,
+    snapshot_demand: Arc<SnapshotDemand>,
     clock: Clock,
     stop: watch::Receiver<bool>,
 }
@@ -442,7 +462,11 @@ impl SharedHandles {
             syncing: Arc::clone(&self.syncing),
             clock: self.clock,
             keep_blocks: (keep.get() > 0).then_some(keep),
-            snapshots: SnapshotWriter::new(home.snapshots(), settings.store.snapshot_interval),
+            snapshots: Some(SnapshotWriter::new(
+                home.snapshots(),
+                settings.store.snapshot_interval,
+                Arc::clone(&self.snapshot_demand),
+            )),
             traces: self.traces.clone(),
             stop: self.stop.clone(),
         };
@@ -467,7 +491,11 @@ impl SharedHandles {
                 feed: Arc::clone(&self.feed),
                 metrics: Arc::clone(&self.metrics),
                 keep_blocks: Some(settings.store.keep_blocks).filter(|keep| keep.get() > 0),
-                snapshots: SnapshotWriter::new(home.snapshots(), cometbft.snapshot_interval),
+                snapshots: Some(SnapshotWriter::new(
+                    home.snapshots(),
+                    cometbft.snapshot_interval,
+                    Arc::default(),
+                )),
                 traces: self.traces.clone(),
             },
             snapshots: home.snapshots(),

@@ -1,6 +1,6 @@
 //! Peer addresses: the public key of a node and its TCP address.
 //!
-//! The text form is `KEY@IP:PORT` with the key in 64 hex digits. The node at that address
+//! The text form is `KEY@HOST:PORT` with the key in 64 hex digits. The node at that address
 //! must hold the key, so an address cannot lead to another peer. The libp2p form
 //! `/ip4/IP/tcp/PORT/p2p/ID` is accepted too, because genesis documents use it.
 
@@ -14,7 +14,7 @@ use libp2p::multiaddr::Protocol;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::PublicKey;
 
-use crate::key::peer_id_from_libp2p;
+use crate::key::{peer_id_from_libp2p, peer_id_to_libp2p};
 
 /// Maximum number of characters of an invalid text that an error repeats. Too high: a
 /// wrong file fills the screen.
@@ -38,7 +38,7 @@ impl fmt::Display for PeerAddress {
 /// Error: the text is not a peer address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{text:?} is not a peer address; write KEY@IP:PORT, with the public key of the node in \
+    "{text:?} is not a peer address; write KEY@HOST:PORT, with the public key of the node in \
      64 hex digits, or /ip4/IP/tcp/PORT/p2p/ID"
 )]
 pub struct InvalidPeerAddress {
@@ -62,9 +62,15 @@ impl FromStr for PeerAddress {
                 socket_address: at,
             })
         };
-        parse().ok_or_else(|| InvalidPeerAddress {
+        parse().ok_or_else(|| InvalidPeerAddress::new(text))
+    }
+}
+
+impl InvalidPeerAddress {
+    pub(crate) fn new(text: &str) -> Self {
+        Self {
             text: text.chars().take(EXCERPT_CHARS_MAX).collect(),
-        })
+        }
     }
 }
 
@@ -83,6 +89,21 @@ fn parse_multiaddr(address: &Multiaddr) -> Option<PeerAddress> {
 /// Converts a socket address to a multiaddress without a peer id.
 pub(crate) fn to_multiaddr(at: SocketAddr) -> Multiaddr {
     Multiaddr::from(at.ip()).with(Protocol::Tcp(at.port()))
+}
+
+/// Returns the address of a circuit through a relay.
+pub(crate) fn to_circuit(relay: PeerAddress) -> Multiaddr {
+    to_multiaddr(relay.socket_address)
+        .with(Protocol::P2p(peer_id_to_libp2p(relay.peer)))
+        .with(Protocol::P2pCircuit)
+}
+
+/// Returns the relay of a circuit, or `None` for any other address.
+pub(crate) fn to_relay(address: &Multiaddr) -> Option<PeerAddress> {
+    let length = address
+        .iter()
+        .position(|part| part == Protocol::P2pCircuit)?;
+    parse_multiaddr(&address.iter().take(length).collect())
 }
 
 /// Returns the TCP address of a multiaddress, or `None` for any other transport and for
@@ -203,6 +224,15 @@ mod tests {
             let address: Multiaddr = text.parse().unwrap();
             assert_eq!(to_socket_address(&address), None, "{text}");
         }
+    }
+
+    #[test]
+    fn circuit_names_its_relay_and_is_no_direct_address() {
+        let relay: PeerAddress = format!("{}@8.8.8.8:1", "ab".repeat(32)).parse().unwrap();
+        let circuit = to_circuit(relay).with(Protocol::P2p(libp2p::PeerId::random()));
+        assert_eq!(to_relay(&circuit), Some(relay));
+        assert_eq!(to_socket_address(&circuit), None);
+        assert_eq!(to_relay(&to_multiaddr(relay.socket_address)), None);
     }
 
     #[test]

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p::core::Transport as _;
+use libp2p::core::transport::OptionalTransport;
 use libp2p::core::upgrade::Version;
 use libp2p::identity::Keypair;
 use libp2p::kad::store::{MemoryStore, MemoryStoreConfig};
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
-use libp2p::{Swarm, identify, kad, noise, ping, tcp};
+use libp2p::{Swarm, identify, kad, mdns, noise, ping, relay, tcp};
 
 use crate::address::Host;
 use crate::connection_filter::ConnectionFilter;
@@ -17,6 +18,7 @@ use crate::dial_filter::DialFilter;
 use crate::key::peer_id_to_libp2p;
 use crate::muxer;
 use crate::names;
+use crate::nat::NatTraversal;
 use crate::settings::{ConnectionLimits, SwarmSettings};
 use crate::shared::Shared;
 use crate::streams::{self, Hello};
@@ -27,14 +29,19 @@ const KAD_BYTES_MAX: usize = 16 * 1024;
 /// Timeout of a Kademlia query.
 const KAD_QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Interval of multicast queries. Too low: traffic. Too high: a lost packet hides a peer for long.
+const LAN_QUERY_INTERVAL: Duration = Duration::from_secs(30);
+
 /// All behaviours. The filter, which rejects connections, comes first.
 #[derive(NetworkBehaviour)]
 pub(crate) struct Behaviour {
     connection_filter: ConnectionFilter,
-    identify: identify::Behaviour,
+    pub(crate) identify: identify::Behaviour,
     ping: ping::Behaviour,
     streams: streams::Behaviour,
     pub(crate) kad: Toggle<kad::Behaviour<MemoryStore>>,
+    mdns: Toggle<mdns::tokio::Behaviour>,
+    pub(crate) nat: Toggle<NatTraversal>,
 }
 
 /// Builds a libp2p swarm that does not listen yet.
@@ -43,9 +50,13 @@ pub(crate) fn build_swarm(
     keypair: &Keypair,
     shared: &Arc<Shared>,
 ) -> Result<Swarm<Behaviour>, StartError> {
-    let transport = build_transport(settings, keypair, shared)?;
-    let behaviour = build_behaviour(settings, keypair, shared);
     let own = keypair.public().to_peer_id();
+    let (circuits, nat) = settings
+        .has_nat_traversal
+        .then(|| NatTraversal::new(own, shared))
+        .unzip();
+    let transport = build_transport(settings, keypair, shared, circuits)?;
+    let behaviour = build_behaviour(settings, keypair, shared, nat);
     let config = libp2p::swarm::Config::with_tokio_executor();
     Ok(Swarm::new(transport, behaviour, own, config))
 }
@@ -54,6 +65,7 @@ fn build_transport(
     settings: &SwarmSettings,
     keypair: &Keypair,
     shared: &Arc<Shared>,
+    circuits: Option<relay::client::Transport>,
 ) -> Result<
     libp2p::core::transport::Boxed<(libp2p::PeerId, libp2p::core::muxing::StreamMuxerBox)>,
     StartError,
@@ -61,10 +73,13 @@ fn build_transport(
     let dial_filter = DialFilter {
         inner: tcp::tokio::Transport::new(tcp::Config::default().nodelay(true)),
         allows_private: settings.allows_private_addresses,
+        has_nat_traversal: settings.has_nat_traversal,
         shared: Arc::clone(shared),
     };
     let noise = noise::Config::new(keypair).map_err(|_| StartError::Key)?;
-    Ok(dial_filter
+    Ok(circuits
+        .map_or_else(OptionalTransport::none, OptionalTransport::some)
+        .or_transport(dial_filter)
         .upgrade(Version::V1Lazy)
         .authenticate(noise)
         .multiplex(muxer::Config::new())
@@ -72,18 +87,20 @@ fn build_transport(
         .boxed())
 }
 
-fn build_behaviour(settings: &SwarmSettings, keypair: &Keypair, shared: &Arc<Shared>) -> Behaviour {
+fn build_behaviour(
+    settings: &SwarmSettings,
+    keypair: &Keypair,
+    shared: &Arc<Shared>,
+    nat: Option<NatTraversal>,
+) -> Behaviour {
     let hello = Hello {
-        version: pyralog_primitives::codec::Version::V1,
-        genesis: settings.genesis,
         proof: settings.validator_proof,
+        admission: settings.admission,
+        is_light: settings.is_light,
+        ..Hello::new(settings.genesis)
     };
-    let streams = streams::Behaviour::new(
-        shared.local_peer,
-        &hello,
-        Arc::clone(&shared.queues),
-        stall_timeout(&settings.limits),
-    );
+    let streams =
+        streams::Behaviour::new(Arc::clone(shared), hello, stall_timeout(&settings.limits));
     let exempt = settings
         .persistent_peers
         .iter()
@@ -91,7 +108,14 @@ fn build_behaviour(settings: &SwarmSettings, keypair: &Keypair, shared: &Arc<Sha
     Behaviour {
         connection_filter: ConnectionFilter::new(
             Arc::clone(shared),
-            settings.limits.clone(),
+            ConnectionLimits {
+                guest_max: if settings.has_discovery {
+                    settings.limits.guest_max
+                } else {
+                    0
+                },
+                ..settings.limits.clone()
+            },
             exempt.collect(),
         ),
         identify: build_identify(settings, keypair),
@@ -101,7 +125,23 @@ fn build_behaviour(settings: &SwarmSettings, keypair: &Keypair, shared: &Arc<Sha
             .has_discovery
             .then(|| build_kad(settings, shared))
             .into(),
+        mdns: settings
+            .has_lan_discovery
+            .then(|| build_mdns(keypair))
+            .flatten()
+            .into(),
+        nat: nat.into(),
     }
+}
+
+fn build_mdns(keypair: &Keypair) -> Option<mdns::tokio::Behaviour> {
+    let config = mdns::Config {
+        query_interval: LAN_QUERY_INTERVAL,
+        ..mdns::Config::default()
+    };
+    mdns::tokio::Behaviour::new(config, keypair.public().to_peer_id())
+        .inspect_err(|error| tracing::warn!("cannot discover peers in the local network: {error}"))
+        .ok()
 }
 
 /// Returns the time after which a peer that reads nothing from a channel is disconnected.
@@ -127,7 +167,7 @@ fn build_identify(settings: &SwarmSettings, keypair: &Keypair) -> identify::Beha
         // On a public network the listen addresses concern only the local network; the
         // node announces its external addresses.
         .with_hide_listen_addrs(
-            !settings.allows_private_addresses || !settings.external_addresses.is_empty(),
+            !settings.allows_private_addresses || settings.has_external_address(),
         )
         // The peer store keeps addresses, after filtering them.
         .with_cache_size(0);

@@ -3,7 +3,8 @@
 //!
 //! If all inbound slots are taken, a new connection from a less crowded subnet replaces the
 //! newest one from the most crowded subnet. So an attacker needs addresses in as many
-//! subnets as a node has slots to lock out others.
+//! subnets as a node has slots to lock out others. Otherwise the newcomer is a *guest*: it may ask for other
+//! peers, and is then disconnected.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
@@ -25,6 +26,7 @@ use crate::key::{peer_id_from_libp2p, peer_id_to_libp2p};
 use crate::peer_store::{Ban, Direction};
 use crate::settings::ConnectionLimits;
 use crate::shared::Shared;
+use crate::streams::has_channels;
 
 /// Maximum number of connections to one peer: two, after a simultaneous dial, until one
 /// of them is closed.
@@ -34,6 +36,10 @@ const CONNECTIONS_PER_PEER_MAX: usize = 2;
 /// hosts that open connections and send nothing lock all others out. Too high: each takes
 /// a file descriptor and some kilobytes.
 const INBOUND_PENDING_MAX: usize = 256;
+
+/// Maximum number of circuits and of dials that connected peers have asked for. Too low: NAT traversal fails on a busy node. Too
+/// high: peers make the node open more sockets.
+const AUXILIARY_MAX: usize = 16;
 
 /// Reason why a connection was rejected.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -78,6 +84,8 @@ pub(crate) struct ConnectionFilter {
     exempt_hosts: BTreeSet<Host>,
     /// All connections. Bounded by the limits.
     connections: BTreeMap<ConnectionId, Connection>,
+    /// Connections without channels, and further dials to connected peers. They take no other slots.
+    auxiliary: BTreeSet<ConnectionId>,
     /// Connections to close because others took their slots.
     evicted: VecDeque<(LibPeerId, ConnectionId)>,
 }
@@ -93,6 +101,7 @@ impl ConnectionFilter {
             limits,
             exempt_hosts: exempt,
             connections: BTreeMap::new(),
+            auxiliary: BTreeSet::new(),
             evicted: VecDeque::new(),
         }
     }
@@ -101,7 +110,14 @@ impl ConnectionFilter {
         let (host, subnet) = (Host::of(ip), Subnet::of(ip));
         let is_pending = |of: &&Connection| of.peer.is_none();
         // Exempt hosts have a reserve, so that a flood cannot lock them out.
-        let is_exempt = self.exempt_hosts.contains(&host);
+        let is_exempt = self.exempt_hosts.contains(&host)
+            || self
+                .shared
+                .peer_store()
+                .resolved_hosts
+                .values()
+                .flatten()
+                .any(|other| *other == host);
         let reserve = if is_exempt {
             INBOUND_PENDING_MAX / 8
         } else {
@@ -177,12 +193,20 @@ impl ConnectionFilter {
             if to_peer.count() >= CONNECTIONS_PER_PEER_MAX {
                 return Err(RejectReason::TooManyToPeer);
             }
-            let counted = self.counted(direction);
+            let (guests, counted): (Vec<_>, Vec<_>) = self
+                .counted(direction)
+                .into_iter()
+                .partition(|(id, _)| self.shared.peer_store().guests.contains(id));
             match direction {
                 Direction::Inbound if counted.len() >= to_count(self.limits.inbound_max) => {
                     let newcomer = self.connections.get(&id).and_then(Connection::subnet);
-                    let evicted = choose_evicted(&counted, newcomer);
-                    self.evict(evicted.ok_or(RejectReason::TooMany("inbound"))?);
+                    match choose_evicted(&counted, newcomer) {
+                        Some(evicted) => self.evict(evicted),
+                        None if guests.len() < to_count(self.limits.guest_max) => {
+                            self.shared.peer_store().guests.insert(id);
+                        }
+                        None => return Err(RejectReason::TooMany("inbound")),
+                    }
                 }
                 Direction::Outbound if counted.len() >= to_count(self.limits.outbound_max) => {
                     return Err(RejectReason::TooMany("outbound"));
@@ -196,6 +220,15 @@ impl ConnectionFilter {
             peer: None,
         };
         self.connections.entry(id).or_insert(new).peer = Some(peer);
+        Ok(())
+    }
+
+    fn add_auxiliary(&mut self, id: ConnectionId) -> Result<(), ConnectionDenied> {
+        self.connections.remove(&id);
+        if self.auxiliary.len() >= AUXILIARY_MAX && !self.auxiliary.contains(&id) {
+            return Err(ConnectionDenied::new(RejectReason::TooMany("auxiliary")));
+        }
+        self.auxiliary.insert(id);
         Ok(())
     }
 
@@ -258,9 +291,12 @@ impl NetworkBehaviour for ConnectionFilter {
         &mut self,
         id: ConnectionId,
         peer: LibPeerId,
-        _: &Multiaddr,
+        local: &Multiaddr,
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
+        if to_socket_address(local).is_none() {
+            return self.add_auxiliary(id).map(|()| dummy::ConnectionHandler);
+        }
         // The streams refuse other keys.
         if let Some(peer) = peer_id_from_libp2p(&peer) {
             let established = self.establish(id, peer, Direction::Inbound);
@@ -279,6 +315,14 @@ impl NetworkBehaviour for ConnectionFilter {
         let peer = peer.and_then(|peer| peer_id_from_libp2p(&peer));
         if let Some(peer) = peer {
             self.check_peer(peer).map_err(ConnectionDenied::new)?;
+        }
+        if peer.is_some()
+            && self
+                .connections
+                .values()
+                .any(|connection| connection.peer == peer)
+        {
+            return self.add_auxiliary(id).map(|()| Vec::new());
         }
         if peer.is_some_and(|peer| self.is_exempt(peer)) {
             return Ok(Vec::new());
@@ -305,12 +349,23 @@ impl NetworkBehaviour for ConnectionFilter {
         &mut self,
         id: ConnectionId,
         peer: LibPeerId,
-        _: &Multiaddr,
-        _: Endpoint,
-        _: PortUse,
+        remote: &Multiaddr,
+        role: Endpoint,
+        port: PortUse,
     ) -> Result<THandler<Self>, ConnectionDenied> {
+        if !has_channels(remote, port) {
+            return self.add_auxiliary(id).map(|()| dummy::ConnectionHandler);
+        }
+        self.auxiliary.remove(&id);
+        let mut direction = Direction::Outbound;
+        // Both ends of a punched hole dial, but the other one has chosen this node.
+        if role.is_listener() {
+            direction = Direction::Inbound;
+            self.connections.remove(&id);
+            self.handle_pending_inbound_connection(id, remote, remote)?;
+        }
         if let Some(peer) = peer_id_from_libp2p(&peer) {
-            let established = self.establish(id, peer, Direction::Outbound);
+            let established = self.establish(id, peer, direction);
             established.map_err(ConnectionDenied::new)?;
         }
         Ok(dummy::ConnectionHandler)
@@ -324,6 +379,8 @@ impl NetworkBehaviour for ConnectionFilter {
             _ => return,
         };
         self.connections.remove(&id);
+        self.auxiliary.remove(&id);
+        self.shared.peer_store().guests.remove(&id);
     }
 
     fn on_connection_handler_event(
@@ -365,6 +422,7 @@ mod tests {
         let shared = Shared::new(peer(0), clock, peer_store);
         let limits = ConnectionLimits {
             inbound_max: 3,
+            guest_max: 0,
             inbound_per_host_max: 2,
             inbound_per_subnet_max: 3,
             ..ConnectionLimits::default()

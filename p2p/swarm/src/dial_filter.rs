@@ -62,6 +62,8 @@ pub(crate) struct DialFilter<T> {
     pub(crate) inner: T,
     /// Set if all addresses may be dialled.
     pub(crate) allows_private: bool,
+    /// Set if the node may be behind NAT.
+    pub(crate) has_nat_traversal: bool,
     /// Contains the addresses from the operator.
     pub(crate) shared: Arc<Shared>,
 }
@@ -105,8 +107,10 @@ where
             return Err(TransportError::MultiaddrNotSupported(address));
         }
         // With the listener's port, a closed connection would block the next one between
-        // the same two nodes.
-        options.port_use = PortUse::New;
+        // the same two nodes for a while. Only hole punching needs it.
+        if !self.has_nat_traversal || self.shared.knows_own_address() {
+            options.port_use = PortUse::New;
+        }
         self.inner.dial(address, options)
     }
 
@@ -156,6 +160,7 @@ mod tests {
         let mut dial_filter = DialFilter {
             inner: (),
             allows_private: false,
+            has_nat_traversal: false,
             shared: Arc::new(shared),
         };
         assert!(dial_filter.may_dial(&address("/ip4/8.8.8.8/tcp/1")));

@@ -33,12 +33,15 @@
 //! attack); a node that was in the network before reconnects to its previous peers.
 
 mod address;
+mod admission;
 mod behaviour;
 mod connection_filter;
 mod dial_filter;
+mod dns;
 mod key;
 mod muxer;
 mod names;
+mod nat;
 mod peer_store;
 mod peers_file;
 mod queues;
@@ -49,6 +52,8 @@ mod swarm;
 mod task;
 
 pub use address::{InvalidPeerAddress, PeerAddress};
+pub use admission::{Admission, WORK_BITS_MAX};
+pub use dns::{DnsNames, HostName, PeerName};
 pub use peer_store::{Ban, Direction, ForeignPeer, Reputation};
 pub use peers_file::PeersFileError;
 pub use settings::{CONNECTION_BYTES_MAX, Clock, ConnectionLimits, SwarmSettings};

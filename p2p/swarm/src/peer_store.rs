@@ -20,7 +20,9 @@ pub(crate) use self::bans::{BANS_MAX, Bans, REASON_BYTES_MAX, Severity, StoredBa
 pub use self::bans::{Ban, Reputation};
 pub use self::foreign_peers::ForeignPeer;
 pub(crate) use self::foreign_peers::ForeignPeers;
-pub(crate) use self::known_peers::{AddressSource, KNOWN_PEERS_MAX, KnownPeers, StoredPeer};
+pub(crate) use self::known_peers::{
+    AddressSource, KNOWN_PEERS_MAX, KnownPeers, RELAYS_PER_PEER_MAX, StoredPeer,
+};
 
 /// Everything that a node stores about its peers.
 #[derive(Debug, Default)]
@@ -30,6 +32,10 @@ pub(crate) struct PeerStore {
     pub(crate) foreign_peers: ForeignPeers,
     /// Peers that the operator exempted from the connection limits.
     pub(crate) unconditional_peers: BTreeSet<PeerId>,
+    /// Inbound connections beyond the limit, which stay only long enough to ask for other peers.
+    pub(crate) guests: BTreeSet<libp2p::swarm::ConnectionId>,
+    /// Hosts of the persistent peers that are given by name.
+    pub(crate) resolved_hosts: BTreeMap<PeerId, Vec<Host>>,
     /// Bounded by the connection limits.
     pub(crate) connected: BTreeMap<PeerId, ConnectedPeer>,
 }
@@ -61,11 +67,20 @@ impl PeerStore {
             .is_validator(self.known_peers.validator(peer))
     }
 
-    /// Reports whether a peer is exempt from the total connection limits.
-    pub(crate) fn is_exempt(&self, peer: PeerId) -> bool {
+    /// Reports whether the operator has exempted a peer from the total connection limits.
+    pub(crate) fn is_configured(&self, peer: PeerId) -> bool {
         self.known_peers.source(peer) == Some(AddressSource::Persistent)
             || self.unconditional_peers.contains(&peer)
-            || self.is_validator(peer)
+    }
+
+    /// Reports whether a peer is exempt from the total connection limits.
+    pub(crate) fn is_exempt(&self, peer: PeerId) -> bool {
+        self.is_configured(peer) || self.is_validator(peer)
+    }
+
+    /// Reports whether a peer with a proof for this validator is exempt from the conditions of admission.
+    pub(crate) fn is_trusted(&self, peer: PeerId, validator: Option<PublicKey>) -> bool {
+        self.is_configured(peer) || self.known_peers.is_validator(validator)
     }
 
     /// Reports whether a validator's node is connected from this host. Addresses that

@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use pyralog_p2p::{BroadcastOutcome, Channel, Event, Inbox, PeerId, QueueError, SendError};
+use pyralog_primitives::ByteCount;
 use tokio::sync::Notify;
 
 pub(crate) use self::session::Session;
@@ -67,12 +68,26 @@ impl Queues {
         }
     }
 
+    /// Activates a session with or of a light client: the peer is connected only on that channel.
+    pub(crate) fn start_light_session(&self, peer: PeerId, session: &Arc<Session>) {
+        self.channel(Channel::Light).start_session(peer, session);
+    }
+
     /// Ends a session. Does nothing if the peer has another one.
     pub(crate) fn end_session(&self, peer: PeerId, session: &Arc<Session>) {
         session.close();
         for queues in &self.0 {
             queues.end_session(peer, session);
         }
+    }
+
+    /// Reports whether a peer has sent anything since the last call.
+    pub(crate) fn take_has_received(&self, peer: PeerId) -> bool {
+        self.channel(Channel::Light)
+            .state()
+            .sessions
+            .get(&peer)
+            .is_some_and(|session| session.take_has_received())
     }
 
     /// Ends all sessions and shuts the queues down for good.
@@ -147,6 +162,17 @@ impl ChannelQueues {
             outcome.add_result(session.push(self.channel, Arc::clone(bytes)));
         }
         outcome
+    }
+
+    pub(crate) fn take_received_bytes(&self) -> Vec<(PeerId, ByteCount)> {
+        let state = self.state();
+        let counts = state.sessions.iter().map(|(peer, session)| {
+            (
+                *peer,
+                ByteCount::new(session.take_received_bytes(self.channel)),
+            )
+        });
+        counts.filter(|(_, bytes)| bytes.get() > 0).collect()
     }
 
     /// Waits until the peer's queue has capacity for a message of this length, which is

@@ -12,10 +12,16 @@ use pyralog_primitives::{DurationMs, GenesisHash, SecretKey, TimestampMs};
 
 use crate::ValidatorProof;
 use crate::address::PeerAddress;
+use crate::admission::Admission;
+use crate::dns::DnsNames;
 use crate::muxer::RECEIVED_BYTES_MAX;
 
 /// Settings of a [`Swarm`](crate::Swarm).
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent switches"
+)]
 pub struct SwarmSettings {
     /// Key of the node. It is not a validator's key.
     pub node_key: SecretKey,
@@ -44,12 +50,29 @@ pub struct SwarmSettings {
     pub allows_private_addresses: bool,
     /// Set to discover peers by Kademlia.
     pub has_discovery: bool,
+    /// Set to discover peers in the local network by multicast DNS. Needs private addresses.
+    pub has_lan_discovery: bool,
+    /// Set to accept connections behind NAT, and to help others with that.
+    pub has_nat_traversal: bool,
+    /// Peers and external addresses that are given by name.
+    pub dns: DnsNames,
+    /// Conditions for peers.
+    pub admission: Admission,
+    /// Set if the node is a light client: it uses only that channel.
+    pub is_light: bool,
     /// Connection limits.
     pub limits: ConnectionLimits,
     /// Directory of the peers file; created if it is missing.
     pub directory: PathBuf,
     /// Source of the wall-clock time.
     pub clock: Clock,
+}
+
+impl SwarmSettings {
+    /// Reports whether the operator has given the address that the node announces.
+    pub(crate) fn has_external_address(&self) -> bool {
+        !self.external_addresses.is_empty() || !self.dns.external_addresses.is_empty()
+    }
 }
 
 /// Maximum memory of one connection: the queues of its channels in each direction, the
@@ -72,6 +95,9 @@ pub struct ConnectionLimits {
     /// high: each connection uses memory for its queues, up to [`QUEUED_BYTES_MAX`] in
     /// each direction.
     pub inbound_max: u32,
+    /// Maximum number of further inbound connections that may only ask for other peers. Too low: nobody can join once the
+    /// bootstrap peers are full. Too high: more memory.
+    pub guest_max: u32,
     /// Maximum number of outbound connections in progress.
     pub pending_outbound_max: u32,
     /// Maximum number of inbound connections from one host. Too low: peers behind a
@@ -93,6 +119,7 @@ impl Default for ConnectionLimits {
             outbound_target: 16,
             outbound_max: 32,
             inbound_max: 40,
+            guest_max: 8,
             pending_outbound_max: 16,
             inbound_per_host_max: 4,
             inbound_per_subnet_max: 16,

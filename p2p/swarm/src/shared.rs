@@ -11,6 +11,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::address::{Host, is_public};
 use crate::dial_filter::OperatorAddresses;
+use crate::dns::PeerName;
 use crate::names::sanitize_text;
 use crate::peer_store::{PeerStore, Severity};
 use crate::queues::Queues;
@@ -23,8 +24,12 @@ pub(crate) struct Shared {
     pub(crate) queues: Arc<Queues>,
     pub(crate) clock: Clock,
     pub(crate) private_peers: BTreeSet<PeerId>,
-    /// External addresses from the settings.
-    pub(crate) external_addresses: Vec<SocketAddr>,
+    /// Addresses that the node announces.
+    pub(crate) external_addresses: Mutex<Vec<SocketAddr>>,
+    /// Set if the settings or an interface give the node such an address.
+    pub(crate) has_static_address: AtomicBool,
+    /// Names that the operator has added, until the task takes them.
+    pub(crate) added_names: Mutex<BTreeSet<PeerName>>,
     /// Peer addresses from the operator.
     pub(crate) operator_addresses: Mutex<OperatorAddresses>,
     /// Listen addresses, in the order in which the system reported them. More may be
@@ -51,7 +56,7 @@ impl Shared {
         let operator = OperatorAddresses::new(operator.map(|address| address.socket_address));
         Self {
             private_peers: settings.private_peers.clone(),
-            external_addresses: settings.external_addresses.clone(),
+            has_static_address: AtomicBool::new(settings.has_external_address()),
             operator_addresses: Mutex::new(operator),
             ..Self::new(own, settings.clock.clone(), peer_store)
         }
@@ -64,7 +69,9 @@ impl Shared {
             queues: Arc::default(),
             clock,
             private_peers: BTreeSet::new(),
-            external_addresses: Vec::new(),
+            external_addresses: Mutex::default(),
+            has_static_address: AtomicBool::new(false),
+            added_names: Mutex::default(),
             operator_addresses: Mutex::default(),
             listen_addresses: Mutex::default(),
             peer_store: Mutex::new(peer_store),
@@ -96,13 +103,42 @@ impl Shared {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Locks the external addresses. The rules of [`Self::peer_store`] apply.
+    pub(crate) fn external_addresses(&self) -> MutexGuard<'_, Vec<SocketAddr>> {
+        self.external_addresses
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reports whether the node needs no peers to find out its address.
+    pub(crate) fn knows_own_address(&self) -> bool {
+        self.has_static_address.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn add_name(&self, name: PeerName) {
+        self.added_names
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(name);
+    }
+
+    pub(crate) fn take_added_names(&self) -> BTreeSet<PeerName> {
+        std::mem::take(
+            &mut self
+                .added_names
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        )
+    }
+
     /// Returns the address to give to others: the first external address; otherwise the
     /// most widely reachable listen address.
     pub(crate) fn advertised_address(&self) -> Option<SocketAddr> {
+        let external = self.external_addresses().first().copied();
         let listening = self.listen_addresses();
         let is_public_address = |at: &&SocketAddr| is_public(at.ip());
         let is_private_address = |at: &&SocketAddr| !at.ip().to_canonical().is_loopback();
-        let address = self.external_addresses.first();
+        let address = external.as_ref();
         let address = address.or_else(|| listening.iter().find(is_public_address));
         let address = address.or_else(|| listening.iter().find(is_private_address));
         address.or(listening.first()).copied()
@@ -172,7 +208,7 @@ mod tests {
         let parse = |texts: &[&str]| texts.iter().map(|text| text.parse().unwrap()).collect();
         let own = PeerId::new(PublicKey::new([1; 32]));
         let shared = Shared {
-            external_addresses: parse(external),
+            external_addresses: Mutex::new(parse(external)),
             listen_addresses: Mutex::new(parse(listening)),
             ..Shared::new(own, Clock::system(), PeerStore::default())
         };

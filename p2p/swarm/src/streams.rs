@@ -15,7 +15,7 @@ mod handler;
 mod hello;
 mod upgrade;
 
-pub(crate) use self::behaviour::{Behaviour, Event};
+pub(crate) use self::behaviour::{Behaviour, Event, has_channels};
 pub(crate) use self::handler::ConnectionFailure;
 
 pub use self::frames::{FrameError, frames};

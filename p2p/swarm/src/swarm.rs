@@ -6,10 +6,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use pyralog_p2p::{BroadcastOutcome, Channel, Event, Network, PeerId, SendError};
+use pyralog_primitives::ByteCount;
 use pyralog_primitives::{DurationMs, PublicKey, TimestampMs};
 use tokio::task;
 
 use crate::address::PeerAddress;
+use crate::dns::PeerName;
 use crate::names::{CHAIN_BYTES_MAX, sanitize_text};
 use crate::peer_store::{
     AddressSource, Ban, Direction, ForeignPeer, PeerStore, Reputation, Severity,
@@ -45,6 +47,8 @@ pub struct PeerInfo {
     pub peer: PeerId,
     /// Remote address of the connection.
     pub remote_address: SocketAddr,
+    /// Set if the node must not reveal that address.
+    pub is_private: bool,
     /// Direction of the connection.
     pub direction: Direction,
     /// Time at which the peer connected.
@@ -197,6 +201,13 @@ impl Network for SwarmChannel {
         self.shared.penalize(peer, None, Severity::Severe, reason);
     }
 
+    fn take_received_bytes(&self) -> Vec<(PeerId, ByteCount)> {
+        self.shared
+            .queues
+            .channel(self.channel)
+            .take_received_bytes()
+    }
+
     async fn next(&mut self) -> Option<Event> {
         // Yields to other tasks even if events are always ready.
         task::consume_budget().await;
@@ -260,6 +271,7 @@ impl SwarmHandle {
         let peers = peer_store.connected.iter().map(|(peer, known)| PeerInfo {
             peer: *peer,
             remote_address: known.at,
+            is_private: self.0.private_peers.contains(peer),
             direction: known.direction,
             connected_at: known.connected_at,
             reputation: peer_store.bans.reputation(*peer, now),
@@ -320,6 +332,11 @@ impl SwarmHandle {
         drop(peer_store);
         self.0.wake();
         Ok(())
+    }
+
+    /// Adds bootstrap peers by name, and resolves it in the background.
+    pub fn add_peer_name(&self, name: PeerName) {
+        self.0.add_name(name);
     }
 
     /// Sets the current validators. The node dials peers with a proof for one of them

@@ -7,13 +7,17 @@ mod connections;
 mod dialling;
 mod discovery;
 mod file_writer;
+mod reachability;
+mod resolver;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
+use libp2p::core::ConnectedPoint;
 use libp2p::swarm::{ConnectionId, DialError, SwarmEvent};
 use libp2p::{PeerId as LibPeerId, Swarm as LibSwarm, ping};
 use pyralog_p2p::PeerId;
@@ -22,9 +26,12 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use self::connections::ConnectionState;
 use self::discovery::Discovery;
 use self::file_writer::FileWriter;
+use self::reachability::Reachability;
+use self::resolver::Resolver;
 use crate::address::{is_public, to_multiaddr, to_socket_address};
 use crate::behaviour::{Behaviour, BehaviourEvent};
 use crate::key::peer_id_from_libp2p;
+use crate::nat::CIRCUIT_DURATION_MAX;
 use crate::peer_store::Direction;
 use crate::settings::SwarmSettings;
 use crate::shared::Shared;
@@ -37,6 +44,9 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout until the node listens.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time after which a connection that has tested the address of a peer is closed.
+const DIAL_BACK_DURATION_MAX: Duration = Duration::from_secs(5);
+
 /// The state of the task.
 pub(crate) struct Task {
     swarm: LibSwarm<Behaviour>,
@@ -44,9 +54,13 @@ pub(crate) struct Task {
     settings: SwarmSettings,
     /// Bounded by the connection limits.
     connections: BTreeMap<ConnectionId, ConnectionState>,
+    /// Connections without channels, with their peers and deadlines; bounded likewise.
+    auxiliary: BTreeMap<ConnectionId, (LibPeerId, Instant)>,
     /// Peers that this task is dialling; bounded likewise.
     dialling: BTreeSet<LibPeerId>,
     discovery: Discovery,
+    reachability: Reachability,
+    resolver: Resolver,
     file_writer: FileWriter,
 }
 
@@ -69,8 +83,11 @@ impl Task {
         Self {
             swarm,
             shared,
+            reachability: Reachability::default(),
+            resolver: Resolver::new(settings.dns.clone()),
             settings,
             connections: BTreeMap::new(),
+            auxiliary: BTreeMap::new(),
             dialling: BTreeSet::new(),
             discovery: Discovery::default(),
             file_writer,
@@ -79,9 +96,7 @@ impl Task {
 
     /// Listens on all configured addresses.
     pub(crate) async fn listen(&mut self) -> Result<(), StartError> {
-        for at in self.settings.external_addresses.clone() {
-            self.swarm.add_external_address(to_multiaddr(at));
-        }
+        self.replace_external_addresses(&[], &self.settings.external_addresses.clone());
         for at in self.settings.listen_addresses.clone() {
             let listened = timeout(LISTEN_TIMEOUT, self.listen_on(at)).await;
             let timed_out = || Err(std::io::ErrorKind::TimedOut.into());
@@ -142,7 +157,16 @@ impl Task {
         for id in connections::expired_connections(&self.connections, now) {
             self.swarm.close_connection(id);
         }
+        for (id, _) in self
+            .auxiliary
+            .extract_if(.., |_, (_, deadline)| *deadline <= now)
+        {
+            self.swarm.close_connection(id);
+        }
         self.close_banned();
+        self.close_former_members();
+        self.resolve_names(now);
+        self.find_relay(now);
         self.prune(now);
         self.dial();
         self.discover(now);
@@ -167,6 +191,20 @@ impl Task {
         }
     }
 
+    fn close_former_members(&mut self) {
+        if !self.settings.admission.is_members_only {
+            return;
+        }
+        let peer_store = self.shared.peer_store();
+        for (_, known) in peer_store
+            .connected
+            .iter()
+            .filter(|(peer, known)| !peer_store.is_trusted(**peer, known.validator))
+        {
+            self.swarm.close_connection(known.connection);
+        }
+    }
+
     fn on_event(&mut self, event: SwarmEvent<BehaviourEvent>) {
         match event {
             SwarmEvent::Behaviour(event) => self.on_behaviour_event(event),
@@ -175,20 +213,28 @@ impl Task {
                 connection_id,
                 endpoint,
                 ..
-            } => {
-                self.dialling.remove(&peer_id);
-                let at = to_socket_address(endpoint.get_remote_address());
-                let direction = if endpoint.is_dialer() {
-                    Direction::Outbound
-                } else {
-                    Direction::Inbound
-                };
-                if let (Some(peer), Some(at)) = (peer_id_from_libp2p(&peer_id), at) {
-                    let link = ConnectionState::new(peer, at, direction);
-                    self.connections.insert(connection_id, link);
+            } => self.on_established(peer_id, connection_id, &endpoint),
+            SwarmEvent::ConnectionClosed {
+                peer_id,
+                endpoint,
+                num_established: 0,
+                ..
+            } if endpoint.is_relayed() => {
+                // Hole punching has failed.
+                if let Some(peer) = peer_id_from_libp2p(&peer_id) {
+                    self.shared.peer_store().known_peers.on_failed(
+                        peer,
+                        random_jitter(),
+                        self.shared.now(),
+                    );
                 }
             }
             SwarmEvent::ConnectionClosed { connection_id, .. } => self.on_closed(connection_id),
+            SwarmEvent::ExternalAddrConfirmed { address } => self.on_address_confirmed(&address),
+            SwarmEvent::ExternalAddrExpired { .. } => self.announce_addresses(),
+            SwarmEvent::ListenerClosed { listener_id, .. } => {
+                self.reachability.on_listener_closed(listener_id);
+            }
             SwarmEvent::OutgoingConnectionError {
                 peer_id: Some(peer),
                 error,
@@ -209,6 +255,43 @@ impl Task {
         }
     }
 
+    fn on_established(&mut self, peer: LibPeerId, id: ConnectionId, endpoint: &ConnectedPoint) {
+        self.dialling.remove(&peer);
+        let (has_channels, direction) = match endpoint {
+            ConnectedPoint::Dialer {
+                address,
+                port_use,
+                role_override,
+            } => (
+                streams::has_channels(address, *port_use),
+                if role_override.is_dialer() {
+                    Direction::Outbound
+                } else {
+                    Direction::Inbound
+                },
+            ),
+            ConnectedPoint::Listener { .. } => (!endpoint.is_relayed(), Direction::Inbound),
+        };
+        let remote =
+            peer_id_from_libp2p(&peer).zip(to_socket_address(endpoint.get_remote_address()));
+        let Some((key, at)) = remote.filter(|_| has_channels) else {
+            let duration = if endpoint.is_relayed() {
+                CIRCUIT_DURATION_MAX
+            } else {
+                DIAL_BACK_DURATION_MAX
+            };
+            self.auxiliary.insert(id, (peer, Instant::now() + duration));
+            return;
+        };
+        // The address of a punched hole was not known when the peer was chosen.
+        let is_punched = self.auxiliary.values().any(|(other, _)| *other == peer);
+        if is_punched && direction == Direction::Outbound && self.is_subnet_full(at) {
+            self.swarm.close_connection(id);
+        }
+        self.connections
+            .insert(id, ConnectionState::new(key, at, direction));
+    }
+
     fn on_behaviour_event(&mut self, event: BehaviourEvent) {
         match event {
             BehaviourEvent::Identify(event) => self.on_identify(event),
@@ -218,21 +301,26 @@ impl Task {
                 let is_gone = event
                     .result
                     .is_err_and(|error| !matches!(error, ping::Failure::Unsupported));
-                if is_gone {
+                // On a slow link, a ping waits behind blocks.
+                let is_sending = peer_id_from_libp2p(&event.peer)
+                    .is_some_and(|peer| self.shared.queues.take_has_received(peer));
+                if is_gone && !is_sending {
                     self.swarm.close_connection(event.connection);
                 }
             }
             BehaviourEvent::Streams(streams::Event::Connected {
                 peer,
                 connection,
-                validator,
-            }) => self.on_handshake_done(peer, connection, validator),
+                hello,
+            }) => self.on_handshake_done(peer, connection, &hello),
             BehaviourEvent::Streams(streams::Event::Failed {
                 peer,
                 connection,
                 failure,
             }) => self.on_connection_failed(peer, connection, &failure),
             BehaviourEvent::Kad(event) => self.on_kad(event),
+            BehaviourEvent::Mdns(event) => self.on_mdns(event),
+            BehaviourEvent::Nat(event) => tracing::debug!(?event, "NAT traversal"),
         }
     }
 
@@ -260,6 +348,9 @@ impl Task {
                 .known_peers
                 .on_disconnected(link.peer, random_jitter(), now);
         } else {
+            if link.is_members_only && link.is_outbound() {
+                tracing::warn!(peer = %link.peer, "the peer admits only the nodes of members; its operator can add this node to p2p.unconditional_peer_ids");
+            }
             peer_store
                 .known_peers
                 .on_failed(link.peer, random_jitter(), now);
@@ -287,8 +378,11 @@ impl Task {
             return;
         };
         tracing::info!(%at, "listening for peers");
-        if is_public(at.ip()) && self.settings.external_addresses.is_empty() {
-            self.swarm.add_external_address(address.clone());
+        if is_public(at.ip()) && !self.settings.has_external_address() {
+            self.shared
+                .has_static_address
+                .store(true, Ordering::Relaxed);
+            self.replace_external_addresses(&[], &[at]);
         }
         let mut listening = self.shared.listen_addresses();
         if !listening.contains(&at) {

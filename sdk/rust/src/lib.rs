@@ -16,6 +16,7 @@
 mod development_key;
 mod endpoint;
 mod error;
+pub mod http;
 mod node;
 pub mod proving_key;
 pub mod queries;

@@ -61,7 +61,7 @@ pub struct Options {
     pub consensus: ConsensusKind,
     /// Time after which a block without transactions is proposed; `None` for the default of genesis.
     pub empty_block_interval: Option<DurationMs>,
-    /// Further persistent peers of the validators, each `KEY@IP:PORT`.
+    /// Further persistent peers of the validators, each `KEY@HOST:PORT`.
     pub peers: Vec<String>,
     /// Separation of the nodes. A supervised network needs loopback addresses.
     pub isolation: Isolation,

@@ -44,6 +44,8 @@ pub(super) fn sweep_nodes<P: Protocol + Sync>(
             validators,
             transfers,
             has_sql: faults == Faults::Benign,
+            has_staking: false,
+            topology: pyralog_world::Topology::Mesh,
             faults,
             has_idle_work: true,
         };
@@ -86,6 +88,7 @@ impl fmt::Display for NodeSweepReport {
             sql_commits,
             sql_conflicts,
             offences,
+            ..
         } = self.totals;
         writeln!(f, "  final blocks                       {heights:>12}")?;
         writeln!(f, "  restarts                           {restarts:>12}")?;

@@ -1,12 +1,13 @@
 //! Faulty validator that replays and recombines valid messages.
 //!
-//! It runs an honest node, and tampers with what that node sends: it withholds and delays messages, repeats those of
+//! It runs an honest node, and tampers with what that node sends: it withholds and delays messages, repeats and forges those of
 //! all nodes, and signs statements that mix the heights, rounds, kinds and blocks that it has seen. It knows no
 //! particular attack. The seed chooses how often it does each of these.
 
 use std::collections::VecDeque;
 
 use pyralog_consensus::{Message, Proposal, ViewChange};
+use pyralog_driver::RelayMessage;
 use pyralog_driver::{BlockMessage, NetworkMessage};
 use pyralog_forks::Message as ForkMessage;
 use pyralog_genesis::{ConsensusKind, Genesis};
@@ -96,6 +97,17 @@ impl Adversary {
                 && self.rng.chance(self.replace_percent)
             {
                 self.replace_block(message);
+            }
+        }
+        if let NetworkMessage::Relay(RelayMessage::Messages(relayed)) = &mut message
+            && self.rng.chance(self.replace_percent / 4)
+        {
+            for one in relayed.as_mut_slice() {
+                match one {
+                    Message::Vote(vote) => vote.value = None,
+                    Message::Proposal(proposal) => proposal.justification = None,
+                    _ => {}
+                }
             }
         }
         // Evidence soon removes the validator, so it lies less often here.
@@ -238,7 +250,9 @@ fn subject_of(message: &NetworkMessage) -> Option<(Height, BlockId)> {
         }
         NetworkMessage::Block(BlockMessage::Compact(compact)) => &compact.header,
         NetworkMessage::Block(BlockMessage::ShortCompact(compact)) => &compact.header,
-        NetworkMessage::Block(_) | NetworkMessage::Sync(_) => return None,
+        NetworkMessage::Relay(_) | NetworkMessage::Block(_) | NetworkMessage::Sync(_) => {
+            return None;
+        }
     };
     Some((header.height, header.id()))
 }

@@ -33,7 +33,7 @@ pub(crate) fn key(number: u8) -> SecretKey {
 }
 
 /// Returns the genesis of a network whose validators have equal stakes.
-pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
+pub(crate) fn genesis(kind: ConsensusKind, validators: u8, has_staking: bool) -> Genesis {
     let account = |number: u8| Account {
         address: key(number).public_key().address(),
         balance: Amount::from_tokens(1_000_000),
@@ -54,7 +54,8 @@ pub(crate) fn genesis(kind: ConsensusKind, validators: u8) -> Genesis {
         time: START_TIME,
         consensus: consensus(kind, validators),
         parameters: Parameters::default(),
-        membership: (kind.has_attestations() || kind == ConsensusKind::Zoned).then(staking),
+        membership: (has_staking || kind.has_attestations() || kind == ConsensusKind::Zoned)
+            .then(staking),
         accounts: (SENDER_FIRST..SENDER_FIRST + SENDER_COUNT)
             .chain(CLIENTS)
             .map(account)

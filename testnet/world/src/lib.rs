@@ -37,7 +37,9 @@ mod inclusion;
 mod node;
 mod recorded_engine;
 mod store;
+mod topology;
 mod world;
 
 pub use checks::InvariantViolation;
+pub use topology::Topology;
 pub use world::{Faults, NODE_COUNT_MAX, Options, Outcome, run};

@@ -17,6 +17,7 @@ use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::codec::{Canonical as _, List};
 use pyralog_primitives::receipt::Outcome;
+use pyralog_primitives::state::MissedBlocksState;
 use pyralog_primitives::state::{AccountState, ChainState, RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{CommitBatch, StateValue, WriteSet};
 use pyralog_primitives::{BlockCount, ByteCount, Height, TransactionId};
@@ -118,6 +119,18 @@ impl Store {
 
     pub(crate) const fn height(&self) -> Height {
         self.tip.height
+    }
+
+    /// Returns the highest number of blocks that a validator has missed.
+    pub(crate) fn missed_max(&self) -> u64 {
+        let state = self.state.0.borrow();
+        let records = state
+            .iter()
+            .filter(|(key, _)| matches!(key, StateKey::MissedBlocks { .. }));
+        records
+            .filter_map(|(_, value)| Some(MissedBlocksState::decode(value).ok()?.missed.get()))
+            .max()
+            .unwrap_or(0)
     }
 
     pub(crate) const fn tip(&self) -> &Tip {

@@ -7,6 +7,7 @@ use std::ops::{AddAssign, Range};
 
 use pyralog_chain::Application;
 use pyralog_consensus::Engine;
+use pyralog_driver::RelayMessage;
 use pyralog_driver::{
     BlockMessage, BlockTemplate, DriverCommand, Event, FoundTransaction, HeightContext,
     NetworkMessage, Recipients, Warning,
@@ -26,6 +27,7 @@ use crate::genesis::{MINING_SPAN, genesis, key, transfer};
 use crate::inclusion::InclusionChecker;
 use crate::node::Node;
 use crate::store::{Pending, Store};
+use crate::topology::Topology;
 
 /// Time limit of a simulation: all expected events have happened by then.
 const TIME_LIMIT: Micros = FAULTS_END + 60_000_000;
@@ -56,12 +58,16 @@ pub const NODE_COUNT_MAX: u8 = 16;
 pub struct Options {
     /// Seed of all random choices.
     pub seed: Seed,
-    /// Number of validators, from one to [`NODE_COUNT_MAX`].
+    /// Number of validators. With faults, the network has at most [`NODE_COUNT_MAX`] nodes.
     pub validators: u8,
     /// Number of transfers that clients send.
     pub transfers: u32,
     /// Enables clients of a shared database.
     pub has_sql: bool,
+    /// Enables staking for the kinds that do not need it.
+    pub has_staking: bool,
+    /// Links between the nodes.
+    pub topology: Topology,
     /// Faults to inject.
     pub faults: Faults,
     /// Set if drivers get idle time, in which the signing guards make signatures durable.
@@ -72,6 +78,11 @@ pub struct Options {
 /// Kinds of faults in a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Faults {
+    /// No faults.
+    None {
+        /// Time for which clients send transfers.
+        micros: u64,
+    },
     /// Faults of processes, disks, clocks and links. One validator may lose its logs.
     Benign,
     /// The same, but instead of losing its logs, one validator replays and recombines messages.
@@ -99,6 +110,16 @@ pub struct Outcome {
     pub sql_commits: usize,
     /// SQL transactions that failed in their block.
     pub sql_conflicts: usize,
+    /// Simulated time.
+    pub micros: u64,
+    /// Consensus messages that nodes got from their signers.
+    pub direct: usize,
+    /// Consensus messages that nodes got from relays.
+    pub relayed: usize,
+    /// Length of all delivered messages.
+    pub bytes: usize,
+    /// Highest number of blocks that a validator has missed.
+    pub missed_max: u64,
 }
 
 impl AddAssign for Outcome {
@@ -112,6 +133,11 @@ impl AddAssign for Outcome {
         self.offences += other.offences;
         self.sql_commits += other.sql_commits;
         self.sql_conflicts += other.sql_conflicts;
+        self.micros += other.micros;
+        self.direct += other.direct;
+        self.relayed += other.relayed;
+        self.bytes += other.bytes;
+        self.missed_max = self.missed_max.max(other.missed_max);
     }
 }
 
@@ -127,6 +153,8 @@ pub fn run<E: Engine>(
     world.check_final_state(options.has_sql)?;
     world.outcome.heights =
         usize::try_from(world.safety_checker.max_height().get()).unwrap_or(usize::MAX);
+    (world.outcome.micros, world.outcome.missed_max) =
+        (world.now, world.nodes[0].store.missed_max());
     Ok(world.outcome)
 }
 
@@ -149,6 +177,10 @@ struct World<E, F> {
     engine: F,
     genesis: Genesis,
     nodes: Vec<Node<E>>,
+    topology: Topology,
+    validator_count: usize,
+    /// Time at which faults and new transfers end.
+    end: Micros,
     rng: Rng,
     now: Micros,
     /// Scheduled events, by time and sequence number: the node, its number of restarts,
@@ -178,16 +210,22 @@ enum ScheduledAction {
 
 impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
     fn new(options: &Options, kind: ConsensusKind, engine: F) -> Self {
-        let genesis = genesis(kind, options.validators);
-        let nodes: Vec<Node<E>> = (0..options.validators)
+        let genesis = genesis(kind, options.validators, options.has_staking);
+        let nodes: Vec<Node<E>> = (0..options.topology.node_count(options.validators))
             .map(|number| Node::new(key(number), &genesis))
             .collect();
         let mut rng = Rng::new(options.seed);
         let has_amnesia = options.faults == Faults::Benign;
-        let faults = fault::draw(&mut rng, nodes.len(), has_amnesia);
+        let (faults, end) = match options.faults {
+            Faults::None { micros } => (Vec::new(), micros),
+            _ => (fault::draw(&mut rng, nodes.len(), has_amnesia), FAULTS_END),
+        };
         let mut world = Self {
             engine,
             nodes,
+            topology: options.topology,
+            validator_count: options.validators.into(),
+            end,
             rng,
             now: 0,
             queue: BTreeMap::new(),
@@ -208,7 +246,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             let transaction = transfer(&world.genesis, number);
             let id = transaction.id();
             world.transfers.insert(id, transaction);
-            let at = world.rng.within(0..FAULTS_END);
+            let at = world.rng.within(0..end);
             world.schedule_action(at, ScheduledAction::SendTransfer(id));
         }
         for client in CLIENTS.filter(|_| options.has_sql) {
@@ -249,13 +287,17 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             self.schedule_at(who, at, NodeEvent::Mine);
         }
         for other in 0..self.nodes.len() {
-            if other != who && self.nodes[other].running.is_some() {
+            if self.has_link(who, other) && self.nodes[other].running.is_some() {
                 let (peer, own) = (self.nodes[other].peer(), self.nodes[who].peer());
                 self.handle(who, Event::Connected(peer))?;
                 self.handle(other, Event::Connected(own))?;
             }
         }
         Ok(())
+    }
+
+    fn has_link(&self, one: usize, other: usize) -> bool {
+        self.topology.has_link(self.validator_count, one, other)
     }
 
     fn crash_node(&mut self, who: usize, tear: UnsyncedOutcome) -> Result<(), InvariantViolation> {
@@ -266,7 +308,9 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
         self.nodes[who].crash(tear);
         let own = self.nodes[who].peer();
         for other in 0..self.nodes.len() {
-            self.handle(other, Event::Disconnected(own))?;
+            if self.has_link(who, other) {
+                self.handle(other, Event::Disconnected(own))?;
+            }
         }
         Ok(())
     }
@@ -312,7 +356,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
 
     /// Reports whether all faults are over, and all transfers are final on every node.
     fn is_done(&self) -> bool {
-        if self.now < FAULTS_END {
+        if self.now < self.end {
             return false;
         }
         let stores = || self.nodes.iter().map(|node| &node.store);
@@ -354,7 +398,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
 
     fn send_sql(&mut self, client: u8) -> Result<(), InvariantViolation> {
         let next = self.now + SQL_SPAN;
-        if next < FAULTS_END {
+        if next < self.end {
             self.schedule_action(next, ScheduledAction::SendSql(client));
         }
         let store = &self.nodes[self.rng.index(self.nodes.len())].store;
@@ -525,7 +569,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             }
             DriverCommand::Mine(block) => running.mining = block,
             DriverCommand::PublishBranch(_) => {}
-            DriverCommand::AddOwnVote(vote) => running.executor.add_vote(vote),
+            DriverCommand::AddLateVotes(votes) => running.executor.add_votes(votes),
             DriverCommand::ServeHeaders { to, from } => {
                 let headers =
                     pyralog_forks::Message::Headers(self.nodes[who].store.serve_headers(from));
@@ -581,6 +625,7 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 request,
                 from,
                 count,
+                ..
             } => {
                 let blocks = self.nodes[who].store.serve(from, count);
                 self.outcome.served += 1;
@@ -707,7 +752,17 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
             durable.map_err(|what| InvariantViolation::UnexpectedEvent { node: who, what })?;
             if message.sender() == Some(own.get().address()) {
                 self.safety_checker
-                    .check_message(message, self.nodes.len())?;
+                    .check_message(message, self.validator_count)?;
+            }
+        }
+        // A late precommit is in no log.
+        if let NetworkMessage::Relay(RelayMessage::Messages(messages)) = message {
+            for late in messages
+                .iter()
+                .filter(|one| !is_faulty && one.sender() == Some(own.get().address()))
+            {
+                self.safety_checker
+                    .check_message(late, self.validator_count)?;
             }
         }
         if let NetworkMessage::Block(BlockMessage::Forks(pyralog_forks::Message::Attestations(
@@ -726,7 +781,24 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                     .check_attestation(one, last_final.unwrap_or(BlockId::ZERO))?;
             }
         }
+        self.deliver(who, to, message);
+        Ok(())
+    }
+
+    fn deliver(&mut self, who: usize, to: Recipients, message: &NetworkMessage) {
+        let own = self.nodes[who].peer();
+        let (is_faulty, bytes) = (self.is_faulty(own.get().address()), message.encode().len());
+        let is_hub = self.topology == Topology::FaultyHub && who == self.validator_count;
+        if is_hub
+            && self.now / 1_000_000 % 2 == 1
+            && !matches!(message, NetworkMessage::Relay(RelayMessage::Inventory(_)))
+        {
+            return;
+        }
         for other in 0..self.nodes.len() {
+            if !self.has_link(who, other) {
+                continue;
+            }
             let peer = self.nodes[other].peer();
             let is_meant = match to {
                 Recipients::All => other != who,
@@ -739,6 +811,14 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 self.outcome.lost += 1;
                 continue;
             }
+            self.outcome.bytes += bytes;
+            match message {
+                NetworkMessage::Consensus(_) => self.outcome.direct += 1,
+                NetworkMessage::Relay(RelayMessage::Messages(messages)) => {
+                    self.outcome.relayed += messages.len();
+                }
+                _ => {}
+            }
             let sent = match &mut self.adversary {
                 Some(adversary) if is_faulty && self.now < FAULTS_END => adversary.tamper(message),
                 _ => vec![(0, message.clone())],
@@ -747,12 +827,14 @@ impl<E: Engine, F: Fn(Option<Address>) -> E> World<E, F> {
                 if let NetworkMessage::Consensus(message) = &message {
                     self.safety_checker.record_prevote(message);
                 }
-                let at = self.now + delay + self.rng.within(LINK_SPAN);
+                let at = self.now
+                    + delay
+                    + self.rng.within(LINK_SPAN)
+                    + self.topology.added_delay(self.validator_count, who, other);
                 let message = Box::new(message);
                 self.schedule_at(other, at, NodeEvent::Receive { from: own, message });
             }
         }
-        Ok(())
     }
 
     fn is_lost(&mut self, from: usize, to: usize) -> bool {

@@ -150,6 +150,21 @@ impl SnapshotDir {
         fs::read(self.path(height, HASHES_EXTENSION))
     }
 
+    /// Reads a chunk of a complete snapshot. If it is damaged, the snapshot is no longer listed.
+    pub fn read_checked_chunk(&self, height: Height, index: u32) -> io::Result<Vec<u8>> {
+        let (hashes, chunk) = (self.chunk_hashes(height)?, self.read_chunk(height, index)?);
+        match hashes.chunks(blake3::OUT_LEN).nth(index as usize) {
+            Some(hash) if hash == blake3::hash(&chunk).as_bytes() => Ok(chunk),
+            None if chunk.is_empty() => Ok(chunk),
+            _ => {
+                fs::remove_file(self.path(height, HASHES_EXTENSION))?;
+                Err(io::Error::other(format!(
+                    "the snapshot of height {height} is damaged, and is dropped; check the disk"
+                )))
+            }
+        }
+    }
+
     /// Reads a chunk; it is empty beyond the end.
     pub fn read_chunk(&self, height: Height, index: u32) -> io::Result<Vec<u8>> {
         let mut file = File::open(self.path(height, DATA_EXTENSION))?;

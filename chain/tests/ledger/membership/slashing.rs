@@ -2,6 +2,8 @@
 
 use pyralog_chain::membership::ValidatorStatus;
 use pyralog_genesis::StakeParameters;
+use pyralog_primitives::LeafIndex;
+use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Amount, BasisPoints, BlockCount, TimestampMs};
 
 use super::actions::{
@@ -175,6 +177,14 @@ fn offline_validator_is_jailed_after_half_of_window() {
     assert_eq!(status, ValidatorStatus::Jailed { until });
     assert_eq!(network.stake(3), 3960 * TOKEN);
     assert_eq!(network.economy().burned.get(), 40 * TOKEN);
+    let entry = StateKey::JournalEntry {
+        journal: "pyralog.jailings".parse().unwrap(),
+        index: LeafIndex::new(0),
+    };
+    assert_eq!(
+        *network.store.0.borrow()[&entry],
+        *format!("152 {} downtime", validator(3)).as_bytes()
+    );
 }
 
 #[test]

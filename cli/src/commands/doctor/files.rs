@@ -5,13 +5,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use pyralog_config::{CONFIG_BYTES_MAX, DatabaseAuth, Layers, Settings};
+use pyralog_genesis::PeerAddress;
 use pyralog_genesis::{GENESIS_BYTES_MAX, Genesis};
 use pyralog_primitives::Hash;
 use pyralog_safety::disk::MemoryDisk;
 use pyralog_safety::guard::{FILE_BYTES_MAX, Guard};
 use pyralog_terminal::{ConsoleError, files};
 
-use super::network::parse_peer;
 use super::{Area, Report, Section};
 use crate::context::Context;
 use crate::error::CliError;
@@ -127,9 +127,8 @@ fn read(
 fn check_settings(settings: &Settings, chain: &Chain, config: &mut Section<'_>) {
     let (rpc, p2p, database) = (&settings.rpc, &settings.p2p, &settings.database);
     for peer in p2p.bootstrap_peers.0.iter().chain(&p2p.persistent_peers.0) {
-        if !peer.starts_with('/') && parse_peer(peer).is_none() {
-            let remedy =
-                "use KEY@IP:PORT from the peer's startup banner; host names are not supported";
+        if PeerAddress::new(peer.as_str()).is_err() {
+            let remedy = "use KEY@HOST:PORT from the peer's startup banner";
             config.fail(
                 "invalid_peer",
                 format!("{peer} is not the address of a peer"),

@@ -1,6 +1,7 @@
 //! Checks of the running node and its peers.
 
-use std::net::{SocketAddr, TcpStream};
+use std::io;
+use std::net::{TcpStream, ToSocketAddrs};
 use std::thread;
 use std::time::Duration;
 
@@ -138,6 +139,11 @@ fn check_health(node: &NodeReport, report: &mut Report) {
                 "cluster_degraded",
                 "see pyralog cluster status; if a majority is lost for good, see pyralog-node data recover --help",
             ),
+            ("validator", _) => (
+                Area::Node,
+                "validator_at_risk",
+                "see pyralog validator status; check the clock, the disk and the peers",
+            ),
             ("recovery", _) => (Area::Node, "recovering", "see pyralog cluster fence --help"),
             ("signer", _) => (
                 Area::Keys,
@@ -196,7 +202,9 @@ fn check_peers(node: &NodeReport, section: &mut Section<'_>) {
     let missing: Vec<_> = node
         .validators
         .iter()
-        .filter(|validator| !validator.is_connected)
+        .filter(|validator| {
+            !validator.is_signing && Some(validator.view.address) != node.status.validator
+        })
         .collect();
     let is_validator = node
         .validators
@@ -204,20 +212,23 @@ fn check_peers(node: &NodeReport, section: &mut Section<'_>) {
         .any(|validator| Some(validator.view.address) == node.status.validator);
     if peers.address.is_some()
         && peers.connected.is_empty()
-        && (!is_validator || !missing.is_empty())
+        && (!is_validator || node.validators.len() > 1)
     {
         let remedy =
-            "set p2p.bootstrap_peers to KEY@IP:PORT of a running node, and check its firewall";
+            "set p2p.bootstrap_peers to KEY@HOST:PORT of a running node, and check its firewall";
         section.fail("no_peers", "the node has no peers", remedy);
-    } else if is_validator && !missing.is_empty() {
+    } else if !missing.is_empty() && (is_validator || node.status.stall.is_some()) {
         let names: Vec<_> = missing
             .iter()
             .map(|validator| validator.view.name.as_str())
             .collect();
-        let remedy = "check that they run, and list them in p2p.persistent_peers; nodes do not forward votes";
+        let remedy = "check that they run, and have a peer in this network";
         section.warn(
             "missing_validators",
-            format!("not connected to these validators: {}", names.join(", ")),
+            format!(
+                "no votes arrive from these validators: {}",
+                names.join(", ")
+            ),
             remedy,
         );
     }
@@ -250,10 +261,22 @@ fn check_peers(node: &NodeReport, section: &mut Section<'_>) {
     }
 }
 
-/// Parses `KEY@IP:PORT`.
-pub(super) fn parse_peer(text: &str) -> Option<(PublicKey, SocketAddr)> {
+/// Parses `KEY@HOST:PORT`.
+fn parse_peer(text: &str) -> Option<(PublicKey, &str)> {
     let (key, address) = text.split_once('@')?;
-    key.parse().ok().zip(address.parse().ok())
+    Some((key.parse().ok()?, address))
+}
+
+/// Connects to any address of a host.
+fn connect(host: &str) -> io::Result<()> {
+    let mut result = Ok(());
+    for address in host.to_socket_addrs()? {
+        result = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).map(drop);
+        if result.is_ok() {
+            break;
+        }
+    }
+    result
 }
 
 /// Opens a TCP connection to each persistent peer that is not connected.
@@ -264,11 +287,9 @@ fn probe_peers(persistent: &[String], view: Option<&PeersView>, section: &mut Se
         .iter()
         .filter_map(|peer| parse_peer(peer))
         .filter(|(key, _)| !is_connected(*key));
-    let probe = |(_, address)| {
-        (
-            address,
-            thread::spawn(move || TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)),
-        )
+    let probe = |(_, address): (_, &str)| {
+        let host = address.to_owned();
+        (host.clone(), thread::spawn(move || connect(&host)))
     };
     let probes: Vec<_> = peers.take(PROBE_COUNT_MAX).map(probe).collect();
     for (address, probe) in probes {

@@ -11,7 +11,6 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Paragraph, Row, Table, Tabs, Widget as _};
 
 use super::Sample;
-use crate::commands::network::MISSED_COUNT_MAX;
 use crate::describe::sanitize;
 use pyralog_sdk::RequestError;
 
@@ -142,6 +141,7 @@ impl Screen {
             [&status.chain_id, &status.consensus, &status.version].map(|text| sanitize(text));
         let state = match (&self.error, status.syncing) {
             (Some(_), _) => "NO RESPONSE".red().bold(),
+            (None, _) if status.stall.is_some() => "STALLED".red().bold(),
             (None, _)
                 if health
                     .checks
@@ -237,11 +237,7 @@ impl Screen {
         for validator in &self.sample.node.validators {
             let power = u128::from(validator.view.power.get());
             total += power;
-            signing += if validator.missed_in_row < MISSED_COUNT_MAX {
-                power
-            } else {
-                0
-            };
+            signing += if validator.is_signing { power } else { 0 };
         }
         percent(signing, total)
     }
@@ -285,7 +281,8 @@ impl Screen {
             let link = match validator.is_connected {
                 _ if node.status.validator == Some(validator.view.address) => "this node",
                 true => "connected",
-                false => "-",
+                false if validator.is_signing => "-",
+                false => "missing",
             };
             let row = Row::new([
                 sanitize(&validator.view.name),
@@ -295,11 +292,7 @@ impl Screen {
                 validator.missed_in_row.to_string(),
                 link.to_owned(),
             ]);
-            if validator.missed_in_row < MISSED_COUNT_MAX {
-                row
-            } else {
-                row.red()
-            }
+            if validator.is_signing { row } else { row.red() }
         });
         Content {
             columns: vec![

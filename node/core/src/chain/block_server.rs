@@ -51,6 +51,7 @@ pub(super) enum Content {
     Blocks {
         request: RequestId,
         count: BlockCount,
+        bytes_max: ByteCount,
     },
     Headers,
 }
@@ -117,11 +118,16 @@ impl BlockServer {
 }
 
 fn respond(store: &Store, request: BlockRequest) -> BlockResponse {
-    let count = match request.content {
-        Content::Blocks { count, .. } => usize::try_from(count.get()).unwrap_or(usize::MAX),
-        Content::Headers => HEADER_COUNT_MAX,
+    let (count, bytes_max) = match request.content {
+        Content::Blocks {
+            count, bytes_max, ..
+        } => (
+            usize::try_from(count.get()).unwrap_or(usize::MAX),
+            bytes_max,
+        ),
+        Content::Headers => (HEADER_COUNT_MAX, RESPONSE_BYTES_MAX),
     };
-    let blocks = read_final(store, request.from, count).unwrap_or_else(|error| {
+    let blocks = read_final(store, request.from, count, bytes_max).unwrap_or_else(|error| {
         tracing::error!(%error, "cannot read blocks for a peer");
         FinalBlocks::default()
     });
@@ -145,7 +151,12 @@ fn respond(store: &Store, request: BlockRequest) -> BlockResponse {
 }
 
 /// Reads as many of the requested blocks as fit into a response.
-fn read_final(store: &Store, from: Height, count: usize) -> Result<FinalBlocks, ReadError> {
+fn read_final(
+    store: &Store,
+    from: Height,
+    count: usize,
+    bytes_max: ByteCount,
+) -> Result<FinalBlocks, ReadError> {
     let count = count.min(RESPONSE_BLOCK_COUNT_MAX);
     let (mut blocks, mut bytes) = (Vec::new(), 0);
     let mut next = Some(from);
@@ -158,7 +169,7 @@ fn read_final(store: &Store, from: Height, count: usize) -> Result<FinalBlocks, 
         };
         let sizes = block.transactions.iter().map(Transaction::encoded_bytes);
         bytes += sizes.map(ByteCount::get).sum::<u64>();
-        if bytes > RESPONSE_BYTES_MAX.get() && !blocks.is_empty() {
+        if bytes > bytes_max.min(RESPONSE_BYTES_MAX).get() && !blocks.is_empty() {
             break;
         }
         let block = Box::new(block);

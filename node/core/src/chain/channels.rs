@@ -35,7 +35,7 @@ const fn messages_per_poll_max(channel: Channel) -> usize {
     match channel {
         Channel::Consensus => 256,
         Channel::Blocks | Channel::Transactions => 16,
-        Channel::Queries => 8,
+        Channel::Queries | Channel::Light => 8,
     }
 }
 
@@ -46,7 +46,7 @@ impl<N: Network> Channels<N> {
         match channel {
             Channel::Consensus => &self.consensus,
             Channel::Blocks | Channel::Transactions => &self.blocks,
-            Channel::Queries => &self.queries,
+            Channel::Queries | Channel::Light => &self.queries,
         }
     }
 
@@ -54,7 +54,7 @@ impl<N: Network> Channels<N> {
         match channel {
             Channel::Consensus => &mut self.consensus,
             Channel::Blocks | Channel::Transactions => &mut self.blocks,
-            Channel::Queries => &mut self.queries,
+            Channel::Queries | Channel::Light => &mut self.queries,
         }
     }
 

@@ -52,6 +52,9 @@ const IDLE_DELAY: Duration = Duration::from_millis(2);
 /// next takeover comes later.
 const RESUME_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Interval at which the driver learns of responses that are still arriving. Too low: CPU time. Too high: they time out.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Driver with its first commands.
 pub(super) type Started<E, S, D> = (Driver<E, S, D>, Vec<DriverCommand>);
 
@@ -156,6 +159,7 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
                 tracing::info!("this member stands by: another one is active");
             }
             self.proposal_delay.cancel();
+            self.syncing.set_round_state(None);
             if let Some(miner) = &self.miner {
                 miner.set_block(None);
             }
@@ -298,6 +302,8 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
             self.step_driver(&mut driver, known).await?;
         }
         let mut idle_at = Some(Instant::now() + IDLE_DELAY);
+        let mut progress = tokio::time::interval(PROGRESS_INTERVAL);
+        progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             if idle_at.take_if(|at| *at <= Instant::now()).is_some() {
                 driver.sync_guard()?;
@@ -312,6 +318,7 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
                 // Also completes if the sender is dropped.
                 _ = inputs.stop.wait_for(|stop| *stop) => return Ok(()),
                 () = &mut ended => return Ok(()),
+            _ = progress.tick() => self.report_progress(&driver, &mut batch),
                 event = inputs.events.recv() => match event {
                     Some(event) => batch.push(event),
                     None => return Ok(()),
@@ -332,6 +339,23 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
             self.step_driver(&mut driver, batch).await?;
             self.build_if_due().await;
             idle_at = Some(Instant::now() + IDLE_DELAY);
+        }
+    }
+
+    /// Publishes the state of the round, and adds the bytes that have arrived from each peer to a batch.
+    fn report_progress<S: Signer, D: Disk>(
+        &self,
+        driver: &Driver<E, S, D>,
+        batch: &mut Vec<Event>,
+    ) {
+        self.syncing.set_round_state(driver.round_state());
+        for (from, bytes) in self
+            .network
+            .iter()
+            .flat_map(|network| network.queries.take_received_bytes())
+        {
+            self.syncing.add_received(bytes);
+            batch.push(Event::Receiving { from, bytes });
         }
     }
 
@@ -451,10 +475,15 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
                     request,
                     from,
                     count,
+                    bytes_max,
                 } => self.block_server.on_request(BlockRequest {
                     peer: to,
                     from,
-                    content: Content::Blocks { request, count },
+                    content: Content::Blocks {
+                        request,
+                        count,
+                        bytes_max,
+                    },
                 }),
                 DriverCommand::ServeHeaders { to, from } => {
                     self.block_server.on_request(BlockRequest {
@@ -483,8 +512,8 @@ impl<E: Engine, N: Network> DriverThread<E, N> {
                         self.feed.publish_branch(blocks);
                     }
                 }
-                DriverCommand::AddOwnVote(vote) => {
-                    self.submit_work(ExecutionTask::AddOwnVote(vote)).await;
+                DriverCommand::AddLateVotes(votes) => {
+                    self.submit_work(ExecutionTask::AddLateVotes(votes)).await;
                 }
                 DriverCommand::Verify(response) => self.verifier.verify(response),
                 DriverCommand::Report { peer, violation } => {

@@ -43,7 +43,7 @@ const GAS_WAITING_COUNT_MAX: usize = 256;
 pub(crate) enum ExecutionTask {
     Build(BuildRequest),
     Check(FullBlock),
-    AddOwnVote(Vote),
+    AddLateVotes(Vec<Vote>),
     /// Moves the mempool to the last of these blocks.
     FollowHead(Vec<Arc<Block>>),
     BuildUnsealed {
@@ -146,8 +146,8 @@ impl Execution {
         self.executor.commit(self.feed.head().height);
         let event = match task {
             ExecutionTask::Build(request) => self.build(request).await?,
-            ExecutionTask::AddOwnVote(vote) => {
-                self.executor.add_vote(vote);
+            ExecutionTask::AddLateVotes(votes) => {
+                self.executor.add_votes(votes);
                 return Ok(());
             }
             ExecutionTask::FollowHead(branch) => {

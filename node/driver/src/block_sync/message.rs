@@ -51,6 +51,8 @@ pub enum SyncMessage {
         from: Height,
         /// Maximum number of blocks.
         count: BlockCount,
+        /// Maximum length of the response, unless it has only one block.
+        bytes_max: ByteCount,
     },
     /// Responds with blocks. They are decoded only if they were requested.
     Blocks {

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use pyralog_consensus::Tick;
+use pyralog_p2p::MESSAGE_BYTES_MAX;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::Height;
 
+use super::message::RESPONSE_BYTES_MAX;
 use crate::block_sync::sync::PEER_REQUEST_COUNT_MAX;
 
 /// Maximum number of peers. The network has a limit too.
@@ -20,6 +22,22 @@ pub(crate) const BUSY_RETRY_DELAY_MICROS: u64 = 1_000_000;
 /// a false claim counts for longer.
 const TOLERATED_FAILURE_COUNT_MAX: u32 = 1;
 
+/// Length of the first response that a peer is asked for. Too low: a fast link is idle for some round trips. Too high: a slow
+/// one delays the first block.
+const REQUEST_BYTES_FIRST: u64 = 64 * 1024;
+
+/// Minimum requested length. Too low: more requests. Too high: very slow links take long for each.
+const REQUEST_BYTES_MIN: u64 = 16 * 1024;
+
+/// Maximum requested length. Too low: more requests. Too high: fewer peers share the load.
+const REQUEST_BYTES_MAX: u64 = RESPONSE_BYTES_MAX.get() / 2;
+
+/// Time that a response should take. Too low: distant peers get small requests. Too high: later blocks wait for longer.
+const RESPONSE_TARGET_MICROS: u64 = 1_000_000;
+
+/// Number of bytes after the last response of a peer from which further ones are no progress.
+const PROGRESS_BYTES_MAX: u64 = 2 * MESSAGE_BYTES_MAX as u64;
+
 /// All connected peers.
 #[derive(Debug, Default)]
 pub(crate) struct Peers(BTreeMap<PeerId, Peer>);
@@ -31,6 +49,14 @@ struct Peer {
     retry_at: Tick,
     /// Number of consecutive requests without valid blocks in response.
     failures: u32,
+    /// Number of all failures since it connected.
+    total_failures: u32,
+    /// Length of the responses that it is asked for.
+    request_bytes: u64,
+    /// Bytes since its last progress.
+    new_bytes: u64,
+    /// Bytes since its last response.
+    unanswered_bytes: u64,
     /// Set if it has delivered blocks since it connected.
     has_delivered: bool,
     /// Set if its last response contained fewer blocks than fit.
@@ -42,7 +68,10 @@ struct Peer {
 impl Peers {
     pub(crate) fn add(&mut self, peer: PeerId) {
         if self.0.len() < PEER_COUNT_MAX {
-            self.0.entry(peer).or_default();
+            self.0.entry(peer).or_insert_with(|| Peer {
+                request_bytes: REQUEST_BYTES_FIRST,
+                ..Peer::default()
+            });
         }
     }
 
@@ -107,7 +136,12 @@ impl Peers {
             };
             let is_able = peer.retry_at <= now && open < open_max + usize::from(is_preferred);
             let order = (
-                (peer.failures, !peer.has_delivered, peer.sent_short_response),
+                (
+                    peer.failures,
+                    !peer.has_delivered,
+                    peer.total_failures,
+                    peer.sent_short_response,
+                ),
                 (open, peer.last_request_number),
             );
             is_able.then_some(((!is_preferred, order), *id, claimed))
@@ -118,6 +152,60 @@ impl Peers {
     pub(crate) fn on_request(&mut self, peer: PeerId, number: u64) {
         if let Some(peer) = self.0.get_mut(&peer) {
             peer.last_request_number = number;
+        }
+    }
+
+    /// Returns the peers that claim a height, with their claims: the most reliable first.
+    pub(crate) fn claiming(&self, height: Height) -> Vec<(PeerId, Height)> {
+        let mut peers: Vec<_> = self
+            .0
+            .iter()
+            .filter(|(_, peer)| peer.claimed_height >= Some(height))
+            .collect();
+        peers.sort_by_key(|(_, peer)| (peer.failures, !peer.has_delivered));
+        peers
+            .into_iter()
+            .filter_map(|(id, peer)| Some((*id, peer.claimed_height?)))
+            .collect()
+    }
+
+    /// Returns the length of the responses that a peer is asked for.
+    pub(crate) fn request_bytes(&self, peer: PeerId) -> u64 {
+        self.0
+            .get(&peer)
+            .map_or(REQUEST_BYTES_FIRST, |peer| peer.request_bytes)
+    }
+
+    /// Counts bytes of a peer. Returns whether they complete `progress_bytes`.
+    pub(crate) fn on_receiving(&mut self, peer: PeerId, bytes: u64, progress_bytes: u64) -> bool {
+        let Some(peer) = self.0.get_mut(&peer) else {
+            return false;
+        };
+        peer.new_bytes += bytes;
+        peer.unanswered_bytes += bytes;
+        let is_progress =
+            peer.new_bytes >= progress_bytes && peer.unanswered_bytes <= PROGRESS_BYTES_MAX;
+        if is_progress {
+            peer.new_bytes = 0;
+        }
+        is_progress
+    }
+
+    /// Adapts the requests of a peer to a response that has taken this long: by at most a factor of two.
+    pub(crate) fn adapt_requests(&mut self, peer: PeerId, bytes: u64, micros: u64) {
+        let Some(peer) = self.0.get_mut(&peer) else {
+            return;
+        };
+        peer.unanswered_bytes = 0;
+        // A short response that was fast says nothing about longer ones.
+        if micros > RESPONSE_TARGET_MICROS || bytes >= peer.request_bytes / 2 {
+            let fitting = bytes
+                .max(peer.request_bytes)
+                .saturating_mul(RESPONSE_TARGET_MICROS)
+                / micros.max(1);
+            peer.request_bytes = fitting
+                .clamp(peer.request_bytes / 2, peer.request_bytes * 2)
+                .clamp(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX);
         }
     }
 
@@ -138,6 +226,7 @@ impl Peers {
             let retry_at = Tick::new(now.get().saturating_add(retry_micros));
             peer.retry_at = peer.retry_at.max(retry_at);
             peer.failures = peer.failures.saturating_add(1);
+            peer.total_failures = peer.total_failures.saturating_add(1);
         }
     }
 }

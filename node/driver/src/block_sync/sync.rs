@@ -7,20 +7,31 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use pyralog_consensus::Tick;
 use pyralog_p2p::PeerId;
 use pyralog_primitives::{BlockCount, ByteCount, Height};
 
+use super::link::Link;
 use crate::block_sync::message::{
     RESPONSE_BLOCK_COUNT_MAX, RESPONSE_BYTES_MAX, RequestId, SyncMessage,
 };
 use crate::block_sync::peers::{BUSY_RETRY_DELAY_MICROS, Peers, RETRY_DELAY_MICROS};
+use crate::block_sync::probes::Probes;
 
-/// Timeout after which the blocks are requested from another peer. A late response still
-/// counts. Too low: a slow link carries all blocks twice. Too high: a silent peer delays all
-/// later blocks.
+/// Time without progress after which the blocks are requested from another peer. A late response still counts. Too low: a
+/// distant peer is given up. Too high: a silent peer delays all later blocks.
 const RESPONSE_TIMEOUT_MICROS: u64 = 1_000_000;
+
+/// The same while the link is busy, so that the response may wait behind others. Too low: a slow link carries blocks twice. Too
+/// high: a silent peer delays later blocks.
+const BUSY_LINK_TIMEOUT_MICROS: u64 = 4_000_000;
+
+/// Age of the request for the next block from which idle peers are probed. Too low: probes fill a slow link. Too high: a peer that
+/// sends slowly delays all later blocks.
+const PROBE_DELAY_MICROS: u64 = 3_000_000;
+
 /// Maximum number of open requests to one peer, besides one for the next block. Too low: the
 /// link is idle between responses. Too high: one peer gets requests that others could serve
 /// sooner.
@@ -35,11 +46,8 @@ const BUFFERED_BYTES_MAX: u64 = 8 * RESPONSE_BYTES_MAX.get();
 /// Maximum distance of a requested block from the next one. Too low: small blocks are
 /// requested from few peers at the same time. Too high: more memory.
 const WINDOW_COUNT_MAX: u64 = 2_048;
-/// Target length of a response. Too low: more requests. Too high: fewer peers share the
-/// load.
-const RESPONSE_TARGET_BYTES: u64 = RESPONSE_BYTES_MAX.get() / 2;
 /// Assumed length of a block before any has arrived.
-const INITIAL_BLOCK_BYTES: u64 = RESPONSE_TARGET_BYTES / 16;
+const INITIAL_BLOCK_BYTES: u64 = 4 * 1024;
 /// Assumed memory of a block besides its transactions.
 const BLOCK_OVERHEAD_BYTES: u64 = 2 * 1024;
 
@@ -54,6 +62,8 @@ pub struct GetBlocks {
     pub from: Height,
     /// Maximum number of blocks.
     pub count: BlockCount,
+    /// Maximum length of the response, unless it has only one block.
+    pub bytes_max: ByteCount,
 }
 
 impl From<GetBlocks> for SyncMessage {
@@ -62,6 +72,7 @@ impl From<GetBlocks> for SyncMessage {
             request: get.request,
             from: get.from,
             count: get.count,
+            bytes_max: get.bytes_max,
         }
     }
 }
@@ -89,6 +100,12 @@ struct Request {
     peer: PeerId,
     from: Height,
     count: u64,
+    bytes_max: u64,
+    sent_at: Tick,
+    /// Time of the request, of the response before it, or of its last progress.
+    active_at: Tick,
+    /// Time from the request to its response.
+    response_micros: u64,
     state: RequestState,
     /// Set if the peer has responded to a later request.
     is_overtaken: bool,
@@ -110,6 +127,8 @@ enum RequestState {
 #[derive(Debug)]
 pub struct BlockSync<T> {
     peers: Peers,
+    link: Link,
+    probes: Probes,
     /// Lowest height that was neither returned nor finalized without sync.
     next_height: Height,
     /// Blocks that are requested, being verified or ready.
@@ -128,6 +147,8 @@ impl<T> BlockSync<T> {
     pub fn new(last: RequestId) -> Self {
         Self {
             peers: Peers::default(),
+            link: Link::default(),
+            probes: Probes::new(),
             next_height: Height::FIRST,
             blocks: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -146,6 +167,7 @@ impl<T> BlockSync<T> {
     /// Removes a peer. The blocks that were requested from it are missing again.
     pub fn on_disconnected(&mut self, peer: PeerId) {
         self.peers.remove(peer);
+        self.probes.on_disconnected(peer);
         let is_theirs = |request: &Request| request.peer == peer && !request.is_verifying();
         self.remove_requests(|_, request| is_theirs(request));
     }
@@ -215,14 +237,52 @@ impl<T> BlockSync<T> {
             return requests;
         };
         while let Some((from, count)) = self.first_missing(highest)
-            && self.has_capacity(from, count, highest)
             && let Some((peer, claimed)) = self.choose_peer(from, now)
+            && self.has_capacity(peer, from, count, highest)
         {
             let claimed = claimed.get() - from.get() + 1;
-            let count = count.min(self.target_block_count()).min(claimed);
+            let count = count.min(self.target_block_count(peer)).min(claimed);
             requests.push(self.create_request(peer, from, count, now));
         }
+        requests.extend(self.poll_probe(now));
         requests
+    }
+
+    /// Returns a probe, if the next block is overdue.
+    fn poll_probe(&mut self, now: Tick) -> Option<GetBlocks> {
+        let overdue: Vec<_> = self
+            .requests
+            .values()
+            .filter(|request| {
+                request.deadline().is_some()
+                    && request.sent_at.get() + PROBE_DELAY_MICROS <= now.get()
+            })
+            .collect();
+        if !overdue
+            .iter()
+            .any(|request| request.from <= self.next_height)
+        {
+            return None;
+        }
+        let mut senders: Vec<_> = overdue.iter().map(|request| request.peer).collect();
+        senders.sort_unstable();
+        senders.dedup();
+        let mut idle = self.peers.claiming(self.next_height);
+        idle.retain(|(peer, _)| {
+            !self
+                .requests
+                .values()
+                .any(|request| request.peer == *peer && !request.has_response())
+        });
+        let probe = self.probes.poll(
+            self.last_request.next(),
+            &idle,
+            &senders,
+            self.link.rate(),
+            now,
+        )?;
+        self.last_request = probe.request;
+        Some(probe)
     }
 
     fn choose_peer(&self, height: Height, now: Tick) -> Option<(PeerId, Height)> {
@@ -239,13 +299,17 @@ impl<T> BlockSync<T> {
         self.last_request = self.last_request.next();
         self.request_count += 1;
         self.peers.on_request(to, self.request_count);
-        let request = self.last_request;
+        let (request, bytes_max) = (self.last_request, self.peers.request_bytes(to));
         self.requests.insert(
             request,
             Request {
                 peer: to,
                 from,
                 count,
+                bytes_max,
+                sent_at: now,
+                active_at: now,
+                response_micros: 0,
                 state: RequestState::Open { deadline },
                 is_overtaken: false,
             },
@@ -258,23 +322,25 @@ impl<T> BlockSync<T> {
             request,
             from,
             count: BlockCount::new(count),
+            bytes_max: ByteCount::new(bytes_max),
         }
     }
 
-    /// Returns the number of blocks in a response of the target length.
-    fn target_block_count(&self) -> u64 {
-        let count = RESPONSE_TARGET_BYTES / self.average_block_bytes.max(BLOCK_OVERHEAD_BYTES);
+    /// Returns the number of blocks in a response of the length that a peer is asked for.
+    fn target_block_count(&self, peer: PeerId) -> u64 {
+        let count =
+            self.peers.request_bytes(peer) / self.average_block_bytes.max(BLOCK_OVERHEAD_BYTES);
         count.clamp(1, RESPONSE_BLOCK_COUNT_MAX as u64)
     }
 
     /// Reports whether the limits permit a request. They always permit one for the next
     /// block.
-    fn has_capacity(&self, from: Height, count: u64, highest: Height) -> bool {
+    fn has_capacity(&self, peer: PeerId, from: Height, count: u64, highest: Height) -> bool {
         let end = from.get().saturating_add(count);
         // Avoids many small requests at the end of the window. At the end of the chain,
         // small requests are necessary.
         let is_cut = end >= self.window_end() && end <= highest.get();
-        let is_worth_it = !is_cut || count >= self.target_block_count();
+        let is_worth_it = !is_cut || count >= self.target_block_count(peer);
         from == self.next_height
             || is_worth_it && self.buffered_bytes() + RESPONSE_BYTES_MAX.get() <= BUFFERED_BYTES_MAX
     }
@@ -325,8 +391,54 @@ impl<T> BlockSync<T> {
         self.requests.values().filter_map(Request::deadline).min()
     }
 
+    /// Counts bytes that have arrived from a peer. If they are enough, its requests get more time.
+    pub fn on_receiving(&mut self, peer: PeerId, bytes: ByteCount, now: Tick) {
+        let is_awaited = |request: &&Request| !request.has_response();
+        let senders: BTreeSet<_> = self
+            .requests
+            .values()
+            .filter(is_awaited)
+            .map(|request| request.peer)
+            .collect();
+        if !senders.contains(&peer) {
+            return;
+        }
+        self.link.on_received(bytes.get(), now);
+        self.probes.on_receiving(peer, bytes.get());
+        if !self
+            .peers
+            .on_receiving(peer, bytes.get(), self.link.progress_bytes(senders.len()))
+        {
+            return;
+        }
+        self.link.on_progress(now);
+        for request in self
+            .requests
+            .values_mut()
+            .filter(|request| request.peer == peer && !request.is_overtaken)
+        {
+            request.active_at = now;
+        }
+    }
+
     /// Marks timed-out requests as late. Their blocks are missing again.
     pub fn expire(&mut self, now: Tick) {
+        let is_link_busy = self.link.is_busy(now);
+        for request in self
+            .requests
+            .values_mut()
+            .filter(|request| request.deadline().is_some_and(|at| at <= now))
+        {
+            let timeout = if is_link_busy && !request.is_overtaken {
+                BUSY_LINK_TIMEOUT_MICROS
+            } else {
+                RESPONSE_TIMEOUT_MICROS
+            };
+            let deadline = Tick::new(request.active_at.get() + timeout).min(timeout_after(now));
+            if deadline > now {
+                request.state = RequestState::Open { deadline };
+            }
+        }
         let is_over = |request: &&Request| request.deadline().is_some_and(|at| at <= now);
         let mut delays = BTreeMap::new();
         for request in self.requests.values().filter(is_over) {
@@ -387,6 +499,20 @@ impl<T> BlockSync<T> {
         bytes: ByteCount,
         now: Tick,
     ) -> Option<(Height, BlockCount)> {
+        if let Some(outpaced) = self.probes.on_response(peer, id, bytes.get(), now) {
+            // One that has completed its response meanwhile was idle, not slow.
+            for slow in outpaced {
+                if self.requests.values().any(|request| {
+                    request.peer == slow
+                        && request.deadline().is_some()
+                        && request.sent_at.get() + PROBE_DELAY_MICROS <= now.get()
+                }) {
+                    self.peers.on_failure(slow, now, RETRY_DELAY_MICROS);
+                    self.mark_late(slow);
+                }
+            }
+            return None;
+        }
         let request = self.requests.get(&id);
         let request = request.filter(|request| request.peer == peer && !request.has_response())?;
         let (from, count) = (request.from, request.count);
@@ -406,6 +532,7 @@ impl<T> BlockSync<T> {
         }
         let request = self.requests.get_mut(&id)?;
         request.state = RequestState::Verifying { bytes: bytes.get() };
+        request.response_micros = now.get().saturating_sub(request.sent_at.get());
         Some((from, BlockCount::new(count)))
     }
 
@@ -419,6 +546,7 @@ impl<T> BlockSync<T> {
             }
             request.is_overtaken |= *id < answered;
             if *id > answered {
+                request.active_at = now;
                 from = timeout_after(from);
                 request.state = RequestState::Open { deadline: from };
             }
@@ -444,7 +572,15 @@ impl<T> BlockSync<T> {
         now: Tick,
     ) -> Option<PeerId> {
         let request = self.requests.get(&id).filter(|one| one.is_verifying())?;
-        let (from, asked) = (request.peer, request.count);
+        let Request {
+            peer: from,
+            count: asked,
+            bytes_max,
+            response_micros,
+            ..
+        } = *request;
+        self.probes
+            .on_verified(good.iter().map(|(height, bytes, _)| (*height, bytes.get())));
         let (count, sum) = self.store_blocks(from, good);
         // Requested blocks that the response did not contain are missing again.
         self.remove_requests(|one, _| *one == id);
@@ -455,7 +591,8 @@ impl<T> BlockSync<T> {
             self.peers.on_failure(from, now, RETRY_DELAY_MICROS);
             self.mark_late(from);
         } else {
-            let sent_short_response = count < asked && sum < RESPONSE_TARGET_BYTES / 2;
+            let sent_short_response = count < asked && sum < bytes_max / 2;
+            self.peers.adapt_requests(from, sum, response_micros);
             self.peers.on_success(from, sent_short_response);
         }
         Some(from)
@@ -585,5 +722,7 @@ fn heights(from: Height, count: u64) -> impl Iterator<Item = Height> {
     (from.get()..from.get().saturating_add(count)).map(Height::new)
 }
 
+#[cfg(test)]
+mod slow_link;
 #[cfg(test)]
 mod tests;

@@ -3,19 +3,18 @@
 use std::cmp::Reverse;
 
 use pyralog_consensus::{Effect, Engine, Input, Message, Statement};
-use pyralog_forks::LastFinal;
 use pyralog_primitives::BlockId;
 use pyralog_primitives::certificate::Certificate;
-use pyralog_primitives::vote::{Evidence, Vote, VoteKind};
+use pyralog_primitives::vote::Evidence;
 use pyralog_safety::disk::Disk;
-use pyralog_safety::guard::SigningRoot;
 use pyralog_safety::wal::WalError;
 
 use super::{Driver, Stage, TimerKind};
 use crate::error::{Halt, Warning};
-use crate::events::{DriverCommand, Recipients};
+use crate::events::Recipients;
 use crate::logs::Entry;
 use crate::message::{BlockMessage, CompactBlock};
+use crate::relay::Source;
 use crate::signer::{SignError, Signer};
 
 /// Maximum number of offences that wait for a block. Evidence is small, and a faulty
@@ -43,8 +42,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             }
             Effect::SetTimer { timer, after } => self.set_timer(TimerKind::Engine(timer), after),
             Effect::Build { .. } => {
-                self.add_own_vote()?;
-                self.build();
+                self.is_build_requested = true;
+                self.build_if_requested();
             }
             Effect::Check {
                 height,
@@ -90,77 +89,6 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         }
     }
 
-    /// Requests a new block from the ledger. If the log is nearly full, the block has no
-    /// transactions: every validator has capacity for that, so a height that needs many
-    /// rounds can still be decided.
-    fn build(&mut self) {
-        let evidence = self.evidence.values().copied().collect();
-        let is_empty = self.logs.is_half_full();
-        self.commands
-            .push(DriverCommand::Build { evidence, is_empty });
-    }
-
-    /// Completes the certificate of the parent with the precommit of this validator, which came after the quorum or is
-    /// signed now. Otherwise a validator that is always slower than the quorum would be jailed.
-    fn add_own_vote(&mut self) -> Result<(), Halt> {
-        let (Some(signer), LastFinal::Block { certificate, .. }) =
-            (&mut self.signer, &self.current.parent)
-        else {
-            return Ok(());
-        };
-        let (kind, height, round, value) = (
-            VoteKind::Precommit,
-            certificate.height(),
-            certificate.round(),
-            Some(certificate.block_id()),
-        );
-        let (validator, statement) = (
-            signer.address(),
-            Statement::Vote {
-                kind,
-                height,
-                round,
-                value,
-            },
-        );
-        if !self.has_attended_parent
-            || self.is_abstaining
-            || !self.current.absent_voters.contains(&validator)
-        {
-            return Ok(());
-        }
-        let own = (
-            statement.position(),
-            Some(SigningRoot::of_message(
-                &statement.sign_bytes(self.settings.genesis),
-            )),
-        );
-        if signer.has_signed_after(height)
-            || signer
-                .signed_positions(height)
-                .last()
-                .is_some_and(|last| last.0 >= own.0 && *last != own)
-        {
-            return Ok(());
-        }
-        self.logs.sync().map_err(Halt::Log)?;
-        let signature = match signer.sign(&statement) {
-            Err(SignError::Refused(_)) => return Ok(()),
-            result => result.map_err(Halt::Signer)?,
-        };
-        // No log has the intent.
-        signer.sync().map_err(Halt::Signer)?;
-        self.commands.push(DriverCommand::AddOwnVote(Vote {
-            kind,
-            height,
-            round,
-            value,
-            validator,
-            signature,
-        }));
-        Ok(())
-    }
-
     pub(super) fn sync_log(&mut self) -> Result<(), Halt> {
         self.logs.sync().map_err(Halt::Log)
     }
@@ -200,24 +128,34 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         if let Message::Proposal(proposal) = &message {
             self.broadcast_block(proposal.signed_proposal.value);
         }
+        if self.settings.has_peers {
+            self.relay
+                .insert(&message, Source::Own, true, self.now.tick);
+        }
         self.send(Recipients::All, message);
     }
 
     /// Broadcasts a block, at most once.
     pub(super) fn broadcast_block(&mut self, block: BlockId) {
-        let Some(compact) = self.candidates.compact_block(&block) else {
-            return;
-        };
-        if let Some(candidate) = self.candidates.get_mut(&block)
+        if let Some(candidate) = self
+            .candidates
+            .get_mut(&block)
+            .filter(|candidate| candidate.body().is_some())
             && !std::mem::replace(&mut candidate.is_broadcast, true)
+            && let Some(message) = self.block_announcement(&block)
         {
-            let message = if compact.transactions.len() < SHORT_ID_COUNT_MIN {
-                BlockMessage::Compact(Box::new(CompactBlock::clone(&compact)))
-            } else {
-                BlockMessage::ShortCompact(Box::new(compact.to_short()))
-            };
             self.send(Recipients::All, message);
         }
+    }
+
+    /// Returns the message with which a complete block precedes its proposal.
+    pub(super) fn block_announcement(&mut self, block: &BlockId) -> Option<BlockMessage> {
+        let compact = self.candidates.compact_block(block)?;
+        Some(if compact.transactions.len() < SHORT_ID_COUNT_MIN {
+            BlockMessage::Compact(Box::new(CompactBlock::clone(&compact)))
+        } else {
+            BlockMessage::ShortCompact(Box::new(compact.to_short()))
+        })
     }
 
     /// Handles the decision of a height.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::block_sync::SyncMessage;
 use crate::peers::SERVED_BYTES_MIN;
+use crate::relay::{AwaitedStep, RoundState};
 use pyralog_chain::FullBlock;
 use pyralog_consensus::{Ed25519, Engine, Tick};
 use pyralog_forks::{Draft, Effect, ForkEngine, Input, Message, Record};
@@ -123,6 +124,17 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             .into_iter()
             .chain([start])
             .try_for_each(|input| self.step_forks(input))
+    }
+
+    /// Returns the attestations that finality waits for.
+    pub(super) fn epoch_state(&self) -> Option<RoundState> {
+        let (epoch, missing) = self.forks.as_ref()?.engine.missing_attesters(self.now)?;
+        Some(RoundState::new(
+            self.current.height,
+            AwaitedStep::Epoch(epoch),
+            missing,
+            &self.current.validators,
+        ))
     }
 
     pub(super) fn stop_forks(&mut self) {

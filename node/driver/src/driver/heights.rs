@@ -59,6 +59,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         };
         let records = self.discard_rounds(records)?;
         self.attended_height = Some(height).filter(|_| !self.is_abstaining);
+        self.sign_late_vote()?;
         let next = &self.current;
         self.inputs.push_back(Input::Start(Start {
             height,
@@ -71,6 +72,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             has_pending_transactions: self.has_pending,
             records,
         }));
+        self.redeliver(false);
         let is_decided = known.is_some_and(|certificate| self.restore_decision(certificate));
         if self.is_abstaining && !is_decided && self.current.validators.count() == 1 {
             self.handle_blocked_sole_validator(height)?;
@@ -269,14 +271,23 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         let previous = std::mem::replace(&mut self.current, next);
         self.switch_engine(&previous)?;
         self.peers.on_finalized();
+        // Before the proposal of the final block is dropped.
+        self.flush_relay();
+        self.relay.advance(&self.current);
         self.stage = Stage::Waiting;
         self.is_abstaining = false;
         self.candidates.prune(done, self.last_final_block);
         self.reconstructions.prune(done);
         self.timers.retain(|wake, _| match wake {
             TimerKind::Engine(timer) => timer.height() > done,
-            TimerKind::Sync | TimerKind::Status | TimerKind::StartupSync | TimerKind::Forks => true,
+            TimerKind::Redelivery | TimerKind::LateVotes => false,
+            TimerKind::Sync
+            | TimerKind::Status
+            | TimerKind::StartupSync
+            | TimerKind::Forks
+            | TimerKind::Inventory => true,
         });
+        self.await_late_votes();
         self.resume_deferred();
         self.apply_synced_block()?;
         self.start_height_if_ready()?;

@@ -37,7 +37,8 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
                 request,
                 from: height,
                 count,
-            } => self.serve_final_blocks(from, request, height, count),
+                bytes_max,
+            } => self.serve_final_blocks(from, request, height, count, bytes_max),
             SyncMessage::Blocks { request, blocks } => {
                 self.on_final_blocks(from, request, blocks.into_vec());
                 self.request_if_behind();
@@ -62,6 +63,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
         request: RequestId,
         from: Height,
         count: BlockCount,
+        bytes_max: ByteCount,
     ) {
         if !self.peers.try_charge_blocks(to, self.now.tick) {
             self.send(Recipients::Peer(to), SyncMessage::Busy { request });
@@ -73,6 +75,7 @@ impl<E: Engine, S: Signer, D: Disk> Driver<E, S, D> {
             request,
             from,
             count,
+            bytes_max,
         });
     }
 

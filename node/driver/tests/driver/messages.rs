@@ -4,6 +4,7 @@ use pyralog_driver::block_sync::{RequestId, SyncMessage};
 use pyralog_driver::{BlockMessage, CompactBlock, NetworkMessage};
 use pyralog_genesis::ConsensusKind;
 use pyralog_p2p::Channel;
+use pyralog_primitives::ByteCount;
 use pyralog_primitives::block::{BLOCK_TRANSACTION_COUNT_MAX, Block};
 use pyralog_primitives::codec::{Canonical, List};
 use pyralog_primitives::transaction::Transaction;
@@ -97,6 +98,7 @@ fn messages() -> Vec<(u8, NetworkMessage)> {
                 request,
                 from: height(7),
                 count: BlockCount::new(9),
+                bytes_max: ByteCount::new(1_000),
             }
             .into(),
         ),
@@ -131,7 +133,7 @@ fn message_encoding_is_fixed() {
     let hash = hasher.finalize().to_hex();
     assert_eq!(
         hash.as_str(),
-        "2ca42c774554f5032a2ce3782436a7a96c4e51f08fd01ee740fa146aea51505a"
+        "79d3124419df68ab69fb8673b679d24c6f8baa0fe04d18b82b34662c60138315"
     );
 }
 

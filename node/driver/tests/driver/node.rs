@@ -278,7 +278,7 @@ impl<E: Engine> Node<E> {
             DriverCommand::Build { evidence, is_empty } => {
                 return self.build(evidence, is_empty, now).map(Some);
             }
-            DriverCommand::AddOwnVote(vote) => self.executor.add_vote(vote),
+            DriverCommand::AddLateVotes(votes) => self.executor.add_votes(votes),
             DriverCommand::Check(body) => {
                 let checked = self.executor.validate(&body);
                 let is_valid =
@@ -336,6 +336,7 @@ impl<E: Engine> Node<E> {
                 request,
                 from,
                 count,
+                ..
             } => {
                 self.activity.served.push((to, from));
                 let count = usize::try_from(count.get()).unwrap_or(usize::MAX);

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use pyralog_consensus::Message;
+use pyralog_driver::block_sync::RESPONSE_BYTES_MAX;
 use pyralog_driver::block_sync::{RequestId, SyncMessage};
 use pyralog_driver::{BlockMessage, CompactBlock, NetworkMessage, Recipients};
 use pyralog_genesis::ConsensusKind;
@@ -121,6 +122,7 @@ fn final_block_requests_beyond_the_rate_limit_are_answered_busy() {
         request,
         from: height(1),
         count: BlockCount::new(1),
+        bytes_max: RESPONSE_BYTES_MAX,
     };
     subject.receive_all(greedy, vec![get.clone(); FLOOD_REQUEST_COUNT]);
     let served = subject.node.activity.served.len();
@@ -184,6 +186,8 @@ fn repeated_proposal_is_sent_without_its_block() {
         let counter = match message {
             NetworkMessage::Block(BlockMessage::Compact(_)) => &blocks,
             NetworkMessage::Consensus(Message::Proposal(_)) => &proposals,
+            // Or the others would get the proposal, and request its block.
+            NetworkMessage::Relay(_) => return false,
             _ => return true,
         };
         assert_eq!(from, proposer);

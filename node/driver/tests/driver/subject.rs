@@ -160,6 +160,7 @@ impl<E: Engine> Subject<E> {
                     request,
                     from,
                     count,
+                    ..
                 }),
             ) => {
                 let number = (0..=u8::MAX).find(|number| peer(*number) == to);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use pyralog_primitives::BlockCount;
 use pyralog_primitives::{ByteCount, DurationMs, Height, Round, VotingPower};
 
 use super::{IntGauge, register_metric};
@@ -26,6 +27,9 @@ pub struct ConsensusMetrics {
     transactions: IntGauge,
     block_bytes: IntGauge,
     missed_in_row: IntGauge,
+    window_missed: IntGauge,
+    window_missed_max: IntGauge,
+    jailed: IntGauge,
     signer_down: IntGauge,
     sign_refusals: Counter,
 }
@@ -54,6 +58,18 @@ impl ConsensusMetrics {
             missed_in_row: gauge(
                 "pyralog_consensus_validator_consecutive_missed_blocks",
                 "Number of consecutive blocks that this validator has missed",
+            ),
+            window_missed: gauge(
+                "pyralog_consensus_validator_window_missed_blocks",
+                "Number of blocks that this validator has missed in the current downtime window",
+            ),
+            window_missed_max: gauge(
+                "pyralog_consensus_validator_window_missed_blocks_max",
+                "Number of missed blocks in a window after which this validator can be jailed",
+            ),
+            jailed: gauge(
+                "pyralog_consensus_validator_jailed",
+                "1 while this validator is jailed or tombstoned",
             ),
             signer_down: gauge(
                 "pyralog_consensus_signer_down",
@@ -112,6 +128,13 @@ impl ConsensusMetrics {
         } else {
             self.missed_in_row.set(0);
         }
+    }
+
+    /// Records whether this validator is jailed, and how many blocks of the downtime window it has missed and may miss.
+    pub fn set_standing(&self, is_jailed: bool, missed: BlockCount, missed_max: BlockCount) {
+        self.jailed.set(is_jailed.into());
+        self.window_missed.set(missed.get());
+        self.window_missed_max.set(missed_max.get());
     }
 
     /// Records whether the remote signer is unreachable.

@@ -19,6 +19,17 @@ const FAMILIES: &[(&str, &str)] = &[
         "pyralog_consensus_validator_consecutive_missed_blocks",
         "gauge",
     ),
+    ("pyralog_consensus_validator_window_missed_blocks", "gauge"),
+    (
+        "pyralog_consensus_validator_window_missed_blocks_max",
+        "gauge",
+    ),
+    ("pyralog_consensus_validator_jailed", "gauge"),
+    ("pyralog_cluster_applied_index", "gauge"),
+    ("pyralog_cluster_leader", "gauge"),
+    ("pyralog_cluster_reachable_voters", "gauge"),
+    ("pyralog_cluster_recovering", "gauge"),
+    ("pyralog_cluster_voters", "gauge"),
     ("pyralog_consensus_signer_down", "gauge"),
     ("pyralog_consensus_sign_refusals", "counter"),
     ("pyralog_chain_execute_seconds", "histogram"),
@@ -64,6 +75,7 @@ const FAMILIES: &[(&str, &str)] = &[
 
 /// Valid second parts of a metric name, after `pyralog`.
 const CRATES: &[&str] = &[
+    "cluster",
     "consensus",
     "chain",
     "store",
@@ -75,7 +87,9 @@ const CRATES: &[&str] = &[
     "build",
 ];
 
-const LABELS: &[&str] = &["version", "reason", "method", "outcome", "kind", "le"];
+const LABELS: &[&str] = &[
+    "group", "version", "reason", "method", "outcome", "kind", "le",
+];
 
 /// A metric family in the text format.
 #[derive(Debug, Default)]

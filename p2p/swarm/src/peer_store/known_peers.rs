@@ -23,6 +23,9 @@ pub(crate) const KNOWN_PEERS_MAX: usize = 1_024;
 /// missed. Too high: a peer can make others dial many addresses that are not its own.
 const ADDRESSES_PER_PEER_MAX: usize = 4;
 
+/// Maximum number of relays of one peer behind NAT. Too low: it is unreachable when its relay stops. Too high: relays run out of slots.
+pub(crate) const RELAYS_PER_PEER_MAX: usize = 2;
+
 /// Maximum number of discovered peers in one subnet that the node has never connected to.
 /// Too low: the node knows only part of a data centre full of nodes. Too high: the owner
 /// of a subnet can fill the peer store with invented peers.
@@ -70,6 +73,8 @@ pub(crate) struct StoredPeer {
 #[derive(Debug)]
 struct KnownPeer {
     addresses: Vec<SocketAddr>,
+    /// Relays of a peer behind NAT. They change too often to be stored.
+    relays: Vec<PeerAddress>,
     source: AddressSource,
     /// Time of the last connection.
     last_connected: Option<TimestampMs>,
@@ -84,6 +89,7 @@ impl KnownPeer {
     fn new(addresses: Vec<SocketAddr>, source: AddressSource, now: TimestampMs) -> Self {
         Self {
             addresses,
+            relays: Vec::new(),
             source,
             last_connected: None,
             is_anchor: false,
@@ -147,6 +153,35 @@ impl KnownPeers {
         self.insert(address.peer, known);
     }
 
+    /// Sets the relays that were announced for a peer.
+    pub(crate) fn set_relays(&mut self, peer: PeerId, relays: &[PeerAddress], now: TimestampMs) {
+        if !self.known.contains_key(&peer)
+            && relays
+                .first()
+                .is_some_and(|relay| self.has_capacity_for(relay.socket_address))
+        {
+            self.insert(
+                peer,
+                KnownPeer::new(Vec::new(), AddressSource::Discovered, now),
+            );
+        }
+        if let Some(known) = self.known.get_mut(&peer) {
+            known.relays = relays.iter().take(RELAYS_PER_PEER_MAX).copied().collect();
+        }
+    }
+
+    /// Reports whether others may name the relays of a peer: none are known, or they have failed.
+    pub(crate) fn needs_relays(&self, peer: PeerId) -> bool {
+        self.known
+            .get(&peer)
+            .is_none_or(|known| known.relays.is_empty() || known.failures > 0)
+    }
+
+    /// Returns the relays of a peer.
+    pub(crate) fn relays(&self, peer: PeerId) -> &[PeerAddress] {
+        self.known.get(&peer).map_or(&[], |known| &known.relays)
+    }
+
     /// Adds the address at which the node has just reached a peer. It comes before
     /// unverified ones, so that false announcements cannot fill the addresses of a peer.
     pub(crate) fn on_reached(&mut self, address: PeerAddress, now: TimestampMs) {
@@ -173,6 +208,7 @@ impl KnownPeers {
             known
                 .addresses
                 .iter()
+                .chain(known.relays.iter().map(|relay| &relay.socket_address))
                 .any(|at| Subnet::of(at.ip()) == subnet)
         };
         let peers = self.known.values().filter(is_unverified).filter(is_there);
@@ -263,7 +299,7 @@ impl KnownPeers {
 
     /// Returns the peers that may be dialled now, in this order: persistent peers, nodes
     /// of validators, outbound peers of the last run, peers that were connected before
-    /// (latest first), bootstrap peers, discovered peers.
+    /// (latest first), bootstrap peers, discovered peers, peers behind NAT.
     pub(crate) fn peers_to_dial(&self, now: TimestampMs) -> Vec<(PeerId, AddressSource)> {
         let mut due: Vec<_> = self
             .known
@@ -279,6 +315,7 @@ impl KnownPeers {
                 known.is_anchor,
                 known.last_connected,
                 known.source,
+                known.relays.is_empty(),
             ))
         });
         let due = due.into_iter();
@@ -326,6 +363,7 @@ impl KnownPeers {
         for known in stored {
             let restored = KnownPeer {
                 addresses: known.addresses.into_vec(),
+                relays: Vec::new(),
                 source: AddressSource::Discovered,
                 last_connected: known.last_connected,
                 is_anchor: known.is_anchor,

@@ -16,6 +16,10 @@ pub(crate) struct Session(Mutex<State>);
 struct State {
     phase: Phase,
     outgoing: [OutgoingQueue; Channel::ALL.len()],
+    /// Bytes that were read on each channel since they were last reported.
+    received_bytes: [u64; Channel::ALL.len()],
+    /// Set if any were read since the last ping.
+    has_received: bool,
 }
 
 /// Outgoing messages of a channel, and the tasks that wait for the channel.
@@ -100,6 +104,20 @@ impl Session {
         }
         queue.writer_waker = Some(context.waker().clone());
         Poll::Pending
+    }
+
+    pub(crate) fn on_received(&self, channel: Channel, bytes: u64) {
+        let mut state = self.state();
+        state.received_bytes[channel.index()] += bytes;
+        state.has_received = true;
+    }
+
+    pub(super) fn take_received_bytes(&self, channel: Channel) -> u64 {
+        std::mem::take(&mut self.state().received_bytes[channel.index()])
+    }
+
+    pub(super) fn take_has_received(&self) -> bool {
+        std::mem::take(&mut self.state().has_received)
     }
 
     pub(super) fn register_reader(&self, channel: Channel, reader: &Waker) {

@@ -20,13 +20,14 @@ use libp2p::swarm::{
     THandlerInEvent, THandlerOutEvent, ToSwarm,
 };
 use pyralog_p2p::{Channel, PeerId};
-use pyralog_primitives::PublicKey;
-use pyralog_primitives::codec::Canonical;
 
 use super::handler::{Handler, HandlerContext, HandlerEvent};
 use super::{ChannelUpgrade, ConnectionFailure, Hello};
+use crate::address::to_socket_address;
+use crate::admission::{IdentityWork, NotAdmitted};
 use crate::key::{peer_id_from_libp2p, peer_id_to_libp2p};
-use crate::queues::{Queues, Session};
+use crate::queues::Session;
+use crate::shared::Shared;
 
 /// Two connections that start within this time count as a simultaneous dial. Too low: the
 /// two ends of slow connections may decide differently, and then both connections are
@@ -41,8 +42,8 @@ pub(crate) enum Event {
     Connected {
         peer: PeerId,
         connection: ConnectionId,
-        /// Validator for which the peer has a proof.
-        validator: Option<PublicKey>,
+        /// Handshake message of the peer.
+        hello: Hello,
     },
     /// The connection failed, before or after the handshake.
     Failed {
@@ -54,7 +55,10 @@ pub(crate) enum Event {
 
 /// Manages the streams of all connections.
 pub(crate) struct Behaviour {
-    local_peer: PeerId,
+    shared: Arc<Shared>,
+    /// Handshake message of this node, without the nonce.
+    hello: Hello,
+    work: IdentityWork,
     handler_context: Arc<HandlerContext>,
     connections: BTreeMap<ConnectionId, Connection>,
     /// Connection that carries the messages, by peer.
@@ -84,27 +88,31 @@ impl Connection {
     }
 }
 
+/// Reports whether an outbound connection carries the channels. Circuits do not, nor the dials with which `AutoNAT` tests
+/// an address: only these ask for a new port.
+pub(crate) fn has_channels(remote: &Multiaddr, port: PortUse) -> bool {
+    to_socket_address(remote).is_some() && port == PortUse::Reuse
+}
+
 /// Error: the peer has a key that is not ed25519.
 #[derive(Debug, thiserror::Error)]
 #[error("peer {0} has no ed25519 key")]
 struct UnsupportedKey(LibPeerId);
 
 impl Behaviour {
-    pub(crate) fn new(
-        own: PeerId,
-        hello: &Hello,
-        queues: Arc<Queues>,
-        stalled_after: Duration,
-    ) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, hello: Hello, stall_timeout: Duration) -> Self {
         let context = HandlerContext {
             upgrade: ChannelUpgrade::new(hello.genesis, &Channel::ALL),
             genesis: hello.genesis,
-            queues,
-            stall_timeout: stalled_after,
-            hello: hello.encode().into(),
+            queues: Arc::clone(&shared.queues),
+            stall_timeout,
         };
+        let work = IdentityWork::new(hello.genesis, shared.local_peer);
+        work.require(hello.admission.work_bits);
         Self {
-            local_peer: own,
+            shared,
+            hello,
+            work,
             handler_context: Arc::new(context),
             connections: BTreeMap::new(),
             active_connections: BTreeMap::new(),
@@ -117,7 +125,8 @@ impl Behaviour {
         &mut self,
         id: ConnectionId,
         peer: LibPeerId,
-        is_dialled: bool,
+        role: Endpoint,
+        has_channels: bool,
     ) -> Result<Handler, ConnectionDenied> {
         let peer = peer_id_from_libp2p(&peer)
             .ok_or_else(|| ConnectionDenied::new(UnsupportedKey(peer)))?;
@@ -125,7 +134,11 @@ impl Behaviour {
         let connection = Connection {
             peer,
             session: Arc::clone(&session),
-            dialler: if is_dialled { self.local_peer } else { peer },
+            dialler: if role.is_dialer() {
+                self.shared.local_peer
+            } else {
+                peer
+            },
             connected_at: Instant::now(),
         };
         self.connections.insert(id, connection);
@@ -133,20 +146,33 @@ impl Behaviour {
             Arc::clone(&self.handler_context),
             peer,
             session,
+            has_channels.then_some(Hello {
+                work_nonce: self.work.nonce(),
+                ..self.hello
+            }),
         ))
     }
 
     /// Handles a completed handshake: the connection carries the peer's messages from now
     /// on, unless both ends prefer another one.
-    fn on_handshake_done(&mut self, id: ConnectionId, validator: Option<PublicKey>) {
+    fn on_handshake_done(&mut self, id: ConnectionId, hello: Hello) {
         let Some(connection) = self.connections.get(&id) else {
             return;
         };
         let peer = connection.peer;
+        self.work.require(hello.admission.work_bits);
+        if let Err(reason) = self.check_admission(id, peer, &hello) {
+            // The connection stays open until the peer has read the conditions.
+            return self.push(ToSwarm::GenerateEvent(Event::Failed {
+                peer,
+                connection: id,
+                failure: ConnectionFailure::NotAdmitted(reason),
+            }));
+        }
         if let Some(other_id) = self.active_connections.get(&peer).copied()
             && let Some(other) = self.connections.get(&other_id)
         {
-            let lower = self.local_peer.min(peer);
+            let lower = self.shared.local_peer.min(peer);
             if connection.is_preferred(other, lower) {
                 self.close(peer, other_id);
             } else {
@@ -157,14 +183,36 @@ impl Behaviour {
             return;
         };
         self.active_connections.insert(peer, id);
-        self.handler_context
-            .queues
-            .start_session(peer, &connection.session);
+        if hello.is_light || self.hello.is_light {
+            self.shared
+                .queues
+                .start_light_session(peer, &connection.session);
+        } else {
+            self.shared.queues.start_session(peer, &connection.session);
+        }
         self.push(ToSwarm::GenerateEvent(Event::Connected {
             peer,
             connection: id,
-            validator,
+            hello,
         }));
+    }
+
+    fn check_admission(
+        &self,
+        id: ConnectionId,
+        peer: PeerId,
+        hello: &Hello,
+    ) -> Result<(), NotAdmitted> {
+        let peer_store = self.shared.peer_store();
+        if peer_store.is_trusted(peer, hello.proof.map(|proof| proof.validator)) {
+            Ok(())
+        } else if peer_store.guests.contains(&id) {
+            Err(NotAdmitted::NoSlot)
+        } else {
+            self.hello
+                .admission
+                .check(hello.genesis, peer, hello.work_nonce)
+        }
     }
 
     fn close(&mut self, peer: PeerId, id: ConnectionId) {
@@ -190,21 +238,26 @@ impl NetworkBehaviour for Behaviour {
         &mut self,
         id: ConnectionId,
         peer: LibPeerId,
-        _: &Multiaddr,
+        local: &Multiaddr,
         _: &Multiaddr,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        self.add_connection(id, peer, false)
+        self.add_connection(
+            id,
+            peer,
+            Endpoint::Listener,
+            to_socket_address(local).is_some(),
+        )
     }
 
     fn handle_established_outbound_connection(
         &mut self,
         id: ConnectionId,
         peer: LibPeerId,
-        _: &Multiaddr,
-        _: Endpoint,
-        _: PortUse,
+        remote: &Multiaddr,
+        role: Endpoint,
+        port: PortUse,
     ) -> Result<THandler<Self>, ConnectionDenied> {
-        self.add_connection(id, peer, true)
+        self.add_connection(id, peer, role, has_channels(remote, port))
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
@@ -238,7 +291,7 @@ impl NetworkBehaviour for Behaviour {
         handler_event: THandlerOutEvent<Self>,
     ) {
         match handler_event {
-            HandlerEvent::HandshakeDone(validator) => self.on_handshake_done(id, validator),
+            HandlerEvent::HandshakeDone(hello) => self.on_handshake_done(id, hello),
             HandlerEvent::Failed(failure) => {
                 let Some(connection) = self.connections.get(&id) else {
                     return;
@@ -276,6 +329,8 @@ impl NetworkBehaviour for Behaviour {
 
 #[cfg(test)]
 mod tests {
+    use pyralog_primitives::PublicKey;
+
     use super::*;
 
     fn connection(dialler: u8, since: Instant) -> Connection {

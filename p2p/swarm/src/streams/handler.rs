@@ -17,11 +17,12 @@ use libp2p::swarm::{
 };
 use pyralog_p2p::{Channel, PeerId};
 use pyralog_primitives::codec::{Canonical, DecodeError};
-use pyralog_primitives::{BadSignature, GenesisHash, PublicKey};
+use pyralog_primitives::{BadSignature, GenesisHash};
 use tokio::time::{Sleep, sleep};
 
 use super::frames::{FrameError, Reader, Writer};
 use super::{ChannelStream, ChannelUpgrade, Hello};
+use crate::admission::NotAdmitted;
 use crate::peer_store::Severity;
 use crate::queues::{Queues, Session, SessionClosed};
 
@@ -33,15 +34,13 @@ pub(super) struct HandlerContext {
     pub(super) queues: Arc<Queues>,
     /// Time after which a stream that accepts no data fails.
     pub(super) stall_timeout: Duration,
-    /// Encoded [`Hello`] of this node.
-    pub(super) hello: Arc<[u8]>,
 }
 
 /// An event of a connection.
 #[derive(Debug)]
 pub(crate) enum HandlerEvent {
-    /// The handshake is complete. Contains the validator for which the peer has a proof.
-    HandshakeDone(Option<PublicKey>),
+    /// The handshake is complete. Contains the message of the peer, whose proof is verified.
+    HandshakeDone(Hello),
     /// The connection carries no more messages.
     Failed(ConnectionFailure),
 }
@@ -73,6 +72,9 @@ pub(crate) enum ConnectionFailure {
     /// The peer responds to pings, but reads nothing from a channel.
     #[error("the peer reads nothing on the {0} channel")]
     Stalled(Channel),
+    /// The peer does not meet the conditions of this node.
+    #[error(transparent)]
+    NotAdmitted(NotAdmitted),
 }
 
 impl ConnectionFailure {
@@ -82,7 +84,8 @@ impl ConnectionFailure {
             Self::Unsupported(_)
             | Self::StreamClosed(_)
             | Self::OtherGenesis(_)
-            | Self::Stalled(_) => false,
+            | Self::Stalled(_)
+            | Self::NotAdmitted(_) => false,
             Self::TooLong(_)
             | Self::InvalidHello(_)
             | Self::InvalidProof(_)
@@ -122,7 +125,7 @@ enum HandshakeState {
     /// The peer has not sent its handshake message.
     Awaited,
     /// The peer's handshake message is valid; some local streams are not open yet.
-    Verified(Option<PublicKey>),
+    Verified(Hello),
     /// The handshake is complete.
     Done,
 }
@@ -149,10 +152,17 @@ pub(crate) struct Handler {
     /// Pending events. At most two: the handshake and a failure.
     events: VecDeque<HandlerEvent>,
     is_failed: bool,
+    /// Encoded [`Hello`] of this node; `None` if the connection carries no channels.
+    hello: Option<Arc<[u8]>>,
 }
 
 impl Handler {
-    pub(super) fn new(common: Arc<HandlerContext>, peer: PeerId, session: Arc<Session>) -> Self {
+    pub(super) fn new(
+        common: Arc<HandlerContext>,
+        peer: PeerId,
+        session: Arc<Session>,
+        hello: Option<Hello>,
+    ) -> Self {
         Self {
             context: common,
             peer,
@@ -161,7 +171,8 @@ impl Handler {
             streams: Default::default(),
             handshake: HandshakeState::Awaited,
             events: VecDeque::new(),
-            is_failed: false,
+            is_failed: hello.is_none(),
+            hello: hello.map(|hello| hello.encode().into()),
         }
     }
 
@@ -209,7 +220,7 @@ impl Handler {
             let polled = match self.handshake {
                 HandshakeState::Awaited if channel == Channel::Consensus => {
                     read_handshake(reader, self.context.genesis, self.peer, context)
-                        .map_ok(|validator| self.handshake = HandshakeState::Verified(validator))
+                        .map_ok(|hello| self.handshake = HandshakeState::Verified(hello))
                 }
                 HandshakeState::Awaited | HandshakeState::Verified(_) => return,
                 HandshakeState::Done => {
@@ -217,6 +228,10 @@ impl Handler {
                     read_message(reader, queues, channel, self.peer, &self.session, context)
                 }
             };
+            let bytes = reader.take_read_bytes();
+            if bytes > 0 {
+                self.session.on_received(channel, bytes);
+            }
             match polled {
                 Poll::Ready(Ok(())) => {}
                 Poll::Ready(Err(failure)) => return self.fail(failure),
@@ -230,16 +245,18 @@ impl Handler {
     /// are open.
     fn complete_handshake(&mut self) {
         if self.streams.iter().all(|streams| streams.writer.is_some())
-            && let HandshakeState::Verified(validator) = self.handshake
+            && let HandshakeState::Verified(hello) = self.handshake
         {
             self.handshake = HandshakeState::Done;
-            self.events
-                .push_back(HandlerEvent::HandshakeDone(validator));
+            self.events.push_back(HandlerEvent::HandshakeDone(hello));
         }
     }
 
     fn on_outbound_stream(&mut self, ChannelStream { channel, stream }: ChannelStream) {
-        let hello = (channel == Channel::Consensus).then_some(&self.context.hello);
+        let hello = self
+            .hello
+            .as_ref()
+            .filter(|_| channel == Channel::Consensus);
         self.streams[channel.index()].writer = Some(Writer::new(stream, hello));
         self.complete_handshake();
     }
@@ -259,7 +276,7 @@ fn read_handshake(
     genesis: GenesisHash,
     peer: PeerId,
     context: &mut Context<'_>,
-) -> Poll<Result<Option<PublicKey>, ConnectionFailure>> {
+) -> Poll<Result<Hello, ConnectionFailure>> {
     let capacity = |_, _: &mut Context<'_>| Poll::Ready(Ok(()));
     reader
         .poll_frame(context, Hello::ENCODED_BYTES_MAX, capacity)
@@ -268,13 +285,12 @@ fn read_handshake(
             if hello.genesis != genesis {
                 return Err(ConnectionFailure::OtherGenesis(hello.genesis));
             }
-            let Some(proof) = hello.proof else {
-                return Ok(None);
-            };
-            proof
-                .verify(genesis, peer)
-                .map_err(ConnectionFailure::InvalidProof)?;
-            Ok(Some(proof.validator))
+            if let Some(proof) = hello.proof {
+                proof
+                    .verify(genesis, peer)
+                    .map_err(ConnectionFailure::InvalidProof)?;
+            }
+            Ok(hello)
         })
 }
 
@@ -314,14 +330,16 @@ impl ConnectionHandler for Handler {
 
     /// Idle connections stay open; only the swarm closes them.
     fn connection_keep_alive(&self) -> bool {
-        true
+        self.hello.is_some()
     }
 
     fn poll(
         &mut self,
         context: &mut Context<'_>,
     ) -> Poll<ConnectionHandlerEvent<ChannelUpgrade, Channel, HandlerEvent>> {
-        if let Some(channel) = Channel::ALL.get(self.requested_stream_count).copied() {
+        if self.hello.is_some()
+            && let Some(channel) = Channel::ALL.get(self.requested_stream_count).copied()
+        {
             self.requested_stream_count += 1;
             let upgrade = self.context.upgrade.for_channel(channel);
             let protocol = SubstreamProtocol::new(upgrade, channel);

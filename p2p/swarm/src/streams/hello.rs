@@ -5,6 +5,8 @@ use pyralog_p2p::PeerId;
 use pyralog_primitives::codec::{Canonical, Version};
 use pyralog_primitives::{BadSignature, GenesisHash, PublicKey, SecretKey, SignBytes, Signature};
 
+use crate::admission::Admission;
+
 /// Proof that a node belongs to a validator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ValidatorProof {
@@ -41,10 +43,30 @@ pub struct Hello {
     /// Proof that the node belongs to a validator, if it does.
     /// [Verify](ValidatorProof::verify) it before use.
     pub proof: Option<ValidatorProof>,
+    /// Proof of work for the key of the node.
+    pub work_nonce: u64,
+    /// Conditions of the node for its peers.
+    pub admission: Admission,
+    /// Set if the node is a light client.
+    pub is_light: bool,
+}
+
+impl Hello {
+    /// Creates the message of a full node without proofs and conditions.
+    pub fn new(genesis: GenesisHash) -> Self {
+        Self {
+            version: Version::V1,
+            genesis,
+            proof: None,
+            work_nonce: 0,
+            admission: Admission::default(),
+            is_light: false,
+        }
+    }
 }
 
 impl Canonical for Hello {
-    const ENCODED_BYTES_MAX: usize = 1 + 32 + 1 + 32 + Signature::BYTES;
+    const ENCODED_BYTES_MAX: usize = 1 + 32 + 1 + 32 + Signature::BYTES + 8 + 2 + 1;
 }
 
 #[cfg(test)]
@@ -57,9 +79,8 @@ mod tests {
         let validator = SecretKey::from_seed(&[5; SecretKey::SEED_BYTES]);
         let genesis = GenesisHash::new(Hash::new([1; 32]));
         Hello {
-            version: Version::V1,
-            genesis,
             proof: Some(ValidatorProof::sign(&validator, genesis, node)),
+            ..Hello::new(genesis)
         }
     }
 

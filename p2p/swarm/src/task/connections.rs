@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use libp2p::swarm::ConnectionId;
 use pyralog_p2p::PeerId;
 
+use crate::address::PeerAddress;
 use crate::peer_store::{Direction, Reputation};
 
 /// Handshake timeout. Too low: slow peers are disconnected. Too high: a peer that sends
@@ -22,13 +23,14 @@ const SUCCESS_DURATION: Duration = Duration::from_secs(30);
 
 /// State of a connection.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct ConnectionState {
     pub(super) peer: PeerId,
     pub(super) remote_address: SocketAddr,
     pub(super) direction: Direction,
     pub(super) connected_at: Instant,
     pub(super) is_handshake_done: bool,
-    /// Time at which the peer turned out to belong to another network.
+    /// Time at which the peer turned out to belong to another network, or was not admitted.
     pub(super) foreign_since: Option<Instant>,
     /// Set if the peer has received the network name of this node.
     pub(super) is_identify_sent: bool,
@@ -37,6 +39,13 @@ pub(super) struct ConnectionState {
     pub(super) addresses: Vec<SocketAddr>,
     /// Set if the peer answers Kademlia queries.
     pub(super) serves_kad: bool,
+    /// Relays that the peer announces.
+    pub(super) relays: Vec<PeerAddress>,
+    /// Set if the peer offers to be a relay.
+    pub(super) serves_relay: bool,
+    pub(super) is_asked_to_relay: bool,
+    /// Set if the peer admits only members.
+    pub(super) is_members_only: bool,
 }
 
 impl ConnectionState {
@@ -52,6 +61,10 @@ impl ConnectionState {
             agent: String::new(),
             addresses: Vec::new(),
             serves_kad: false,
+            relays: Vec::new(),
+            serves_relay: false,
+            is_asked_to_relay: false,
+            is_members_only: false,
         }
     }
 
@@ -60,7 +73,7 @@ impl ConnectionState {
     }
 
     /// Reports whether this node dialled the peer and the handshake succeeded.
-    fn is_established_outbound(&self) -> bool {
+    pub(super) fn is_established_outbound(&self) -> bool {
         self.is_outbound() && self.is_handshake_done
     }
 

@@ -1,15 +1,14 @@
 //! Chooses the peers to dial, and the connections to close if there are too many.
 
-use std::net::SocketAddr;
 use std::time::Instant;
 
-use libp2p::PeerId as LibPeerId;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
+use libp2p::{Multiaddr, PeerId as LibPeerId};
 use pyralog_p2p::PeerId;
 
 use super::{Task, connections};
-use crate::address::{Subnet, to_multiaddr};
-use crate::key::peer_id_to_libp2p;
+use crate::address::{Subnet, to_circuit, to_multiaddr};
+use crate::key::{peer_id_from_libp2p, peer_id_to_libp2p};
 use crate::peer_store::AddressSource;
 
 /// Maximum number of outbound connections to one subnet, except to persistent peers and
@@ -47,17 +46,17 @@ impl DialBudget {
 }
 
 impl Task {
-    /// Dials persistent peers, nodes of validators, and as many others as the node needs.
+    /// Dials persistent peers, nodes of validators up to the target, and as many others as the node needs.
     pub(super) fn dial(&mut self) {
         for (peer, addresses) in self.choose_peers() {
-            self.dial_peer(peer, &addresses);
+            self.dial_peer(peer, addresses);
         }
     }
 
     /// Chooses the peers to dial, with their addresses, which are dialled in parallel.
     /// All addresses of an ordinary peer are in one subnet; otherwise it could connect
     /// from another subnet than the one that was counted.
-    fn choose_peers(&self) -> Vec<(PeerId, Vec<SocketAddr>)> {
+    fn choose_peers(&self) -> Vec<(PeerId, Vec<Multiaddr>)> {
         let (now, peer_store) = (self.shared.now(), self.shared.peer_store());
         let target = usize::try_from(self.settings.limits.outbound_target).unwrap_or(usize::MAX);
         let dialled = || self.connections.values().filter(|link| link.is_outbound());
@@ -82,15 +81,52 @@ impl Task {
                 || self.is_connected_or_dialling(peer)
         };
         let due = peer_store.known_peers.peers_to_dial(now);
+        let dialling = self.dialling.iter().filter_map(peer_id_from_libp2p);
+        let mut validator_count = dialled()
+            .map(|link| link.peer)
+            .chain(dialling)
+            .filter(|peer| peer_store.is_validator(*peer))
+            .count();
         let choose = |(peer, source): (PeerId, AddressSource)| {
-            let is_priority = source == AddressSource::Persistent || peer_store.is_validator(peer);
-            let mut addresses = peer_store.known_peers.addresses(peer).to_vec();
-            let subnet = addresses.first().map(|at| Subnet::of(at.ip()));
-            addresses.retain(|at| is_priority || Some(Subnet::of(at.ip())) == subnet);
-            let is_chosen = !is_refused(peer) && budget.reserve(subnet, is_priority);
-            is_chosen.then_some((peer, addresses))
+            let is_validator = peer_store.is_validator(peer);
+            let is_priority = source == AddressSource::Persistent
+                || (is_validator && validator_count < target.max(1));
+            let (addresses, relays) = (
+                peer_store.known_peers.addresses(peer),
+                peer_store.known_peers.relays(peer),
+            );
+            let subnet = addresses
+                .first()
+                .or(relays.first().map(|relay| &relay.socket_address))
+                .map(|at| Subnet::of(at.ip()));
+            let is_stranger = self.settings.admission.is_members_only
+                && source == AddressSource::Discovered
+                && !peer_store.is_exempt(peer);
+            if is_stranger || is_refused(peer) || !budget.reserve(subnet, is_priority) {
+                return None;
+            }
+            validator_count += usize::from(is_validator);
+            let direct = addresses
+                .iter()
+                .filter(|at| is_priority || Some(Subnet::of(at.ip())) == subnet)
+                .copied()
+                .map(to_multiaddr);
+            Some((
+                peer,
+                direct
+                    .chain(relays.iter().copied().map(to_circuit))
+                    .collect(),
+            ))
         };
         due.into_iter().filter_map(choose).collect()
+    }
+
+    /// Reports whether the node has as many outbound connections to the subnet of an address as it may.
+    pub(super) fn is_subnet_full(&self, at: std::net::SocketAddr) -> bool {
+        let neighbours = self.connections.values().filter(|link| {
+            link.is_outbound() && Subnet::of(link.remote_address.ip()) == Subnet::of(at.ip())
+        });
+        neighbours.count() >= OUTBOUND_PER_SUBNET_MAX
     }
 
     /// Reports whether the peer is connected or being dialled.
@@ -99,9 +135,9 @@ impl Task {
         self.dialling.contains(&lib_peer) || self.swarm.is_connected(&lib_peer)
     }
 
-    fn dial_peer(&mut self, peer: PeerId, addresses: &[SocketAddr]) {
+    fn dial_peer(&mut self, peer: PeerId, addresses: Vec<Multiaddr>) {
         let lib_peer: LibPeerId = peer_id_to_libp2p(peer);
-        let addresses = addresses.iter().map(|at| to_multiaddr(*at)).collect();
+
         // Dialling a connected peer would create a second connection.
         let options = DialOpts::peer_id(lib_peer)
             .condition(PeerCondition::DisconnectedAndNotDialing)
@@ -127,14 +163,21 @@ impl Task {
             .connections
             .iter()
             .map(|(id, link)| (*id, link.clone()));
-        let time = self.shared.now();
-        let chosen = connections::excess_connection(
-            links,
-            target,
-            now,
-            |peer| self.shared.peer_store().is_exempt(peer),
-            |peer| self.shared.peer_store().bans.reputation(peer, time),
-        );
+        let (time, peer_store) = (self.shared.now(), self.shared.peer_store());
+        let validator_count = self
+            .connections
+            .values()
+            .filter(|link| link.is_outbound() && peer_store.is_validator(link.peer))
+            .count();
+        let is_kept = |peer| {
+            peer_store.is_configured(peer)
+                || self.reachability.is_relay(peer)
+                || (peer_store.is_validator(peer) && validator_count <= target.max(1))
+        };
+        let chosen = connections::excess_connection(links, target, now, is_kept, |peer| {
+            peer_store.bans.reputation(peer, time)
+        });
+        drop(peer_store);
         if let Some(id) = chosen {
             self.swarm.close_connection(id);
         }

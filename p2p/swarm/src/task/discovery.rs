@@ -4,16 +4,18 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use libp2p::swarm::ConnectionId;
-use libp2p::{PeerId as LibPeerId, identify, kad};
+use libp2p::{PeerId as LibPeerId, identify, kad, mdns, relay};
 use pyralog_p2p::PeerId;
 use pyralog_primitives::PublicKey;
 
 use super::{Task, connections};
-use crate::address::{Host, PeerAddress, Subnet, is_public, to_multiaddr, to_socket_address};
+use crate::address::{
+    Host, PeerAddress, Subnet, is_public, to_circuit, to_multiaddr, to_relay, to_socket_address,
+};
 use crate::key::{peer_id_from_libp2p, peer_id_to_libp2p};
 use crate::names::{self, sanitize_text};
-use crate::peer_store::{AddressSource, ConnectedPeer, Severity};
-use crate::streams::ConnectionFailure;
+use crate::peer_store::{AddressSource, ConnectedPeer, RELAYS_PER_PEER_MAX, Severity};
+use crate::streams::{ConnectionFailure, Hello};
 
 /// Maximum number of addresses that the node accepts for one peer from one message.
 const ADDRESSES_MAX: usize = 4;
@@ -105,6 +107,8 @@ impl Task {
         link.agent = sanitize_text(&info.agent_version);
         link.serves_kad = info.protocols.contains(&kad);
         link.addresses = filter_addresses(&info.listen_addrs, allows_private);
+        link.relays = filter_relays(&info.listen_addrs, self.settings.has_nat_traversal);
+        link.serves_relay = info.protocols.contains(&relay::HOP_PROTOCOL_NAME);
         if let Some(known) = self.shared.peer_store().connected.get_mut(&peer)
             && known.connection == id
         {
@@ -133,16 +137,13 @@ impl Task {
         }
     }
 
-    pub(super) fn on_handshake_done(
-        &mut self,
-        peer: PeerId,
-        id: ConnectionId,
-        validator: Option<PublicKey>,
-    ) {
+    pub(super) fn on_handshake_done(&mut self, peer: PeerId, id: ConnectionId, hello: &Hello) {
         let Some(link) = self.connections.get_mut(&id) else {
             return;
         };
+        let validator = hello.proof.map(|proof| proof.validator);
         link.is_handshake_done = true;
+        link.is_members_only = hello.admission.is_members_only;
         let now = self.shared.now();
         let direction = link.direction;
         let connected_peer = ConnectedPeer {
@@ -179,12 +180,13 @@ impl Task {
         let Some(link) = self.connections.get(&id) else {
             return;
         };
-        if !link.is_handshake_done || link.addresses.is_empty() {
+        if !link.is_handshake_done || (link.addresses.is_empty() && link.relays.is_empty()) {
             return;
         }
         let (peer, serves_kad, addresses) = (link.peer, link.serves_kad, link.addresses.clone());
-        let now = self.shared.now();
+        let (relays, now) = (link.relays.clone(), self.shared.now());
         let mut peer_store = self.shared.peer_store();
+        peer_store.known_peers.set_relays(peer, &relays, now);
         for at in &addresses {
             let address = PeerAddress {
                 peer,
@@ -201,7 +203,7 @@ impl Task {
         drop(peer_store);
         self.record_connection(id, validator);
         if serves_kad && !self.shared.private_peers.contains(&peer) {
-            self.add_to_table(peer, &addresses);
+            self.add_to_table(peer, &addresses, &relays);
         }
     }
 
@@ -219,11 +221,16 @@ impl Task {
         }
     }
 
-    fn add_to_table(&mut self, peer: PeerId, addresses: &[SocketAddr]) {
+    fn add_to_table(&mut self, peer: PeerId, addresses: &[SocketAddr], relays: &[PeerAddress]) {
         let Some(kad) = self.swarm.behaviour_mut().kad.as_mut() else {
             return;
         };
-        let subnet = Subnet::of(addresses[0].ip());
+        let subnet = Subnet::of(
+            addresses
+                .first()
+                .unwrap_or_else(|| &relays[0].socket_address)
+                .ip(),
+        );
         let neighbours = self
             .discovery
             .routing_table
@@ -235,9 +242,14 @@ impl Task {
             return;
         }
         let lib_peer = peer_id_to_libp2p(peer);
-        let added = addresses
+        // Its earlier addresses are out of date.
+        kad.remove_peer(&lib_peer);
+        let all = addresses
             .iter()
-            .map(|at| kad.add_address(&lib_peer, to_multiaddr(*at)));
+            .copied()
+            .map(to_multiaddr)
+            .chain(relays.iter().copied().map(to_circuit));
+        let added = all.map(|address| kad.add_address(&lib_peer, address));
         if added.last() == Some(kad::RoutingUpdate::Success) {
             self.discovery.has_new_peer |=
                 self.discovery.routing_table.insert(peer, subnet).is_none();
@@ -259,9 +271,12 @@ impl Task {
         failure: &ConnectionFailure,
     ) {
         tracing::debug!(%peer, %failure, "connection failed");
-        let Some(link) = self.connections.get(&id) else {
+        let Some(link) = self.connections.get_mut(&id) else {
             return;
         };
+        if matches!(failure, ConnectionFailure::NotAdmitted(_)) {
+            link.foreign_since = Some(Instant::now());
+        }
         if let Some(weight) = failure.severity() {
             let host = Host::of(link.remote_address.ip());
             let reason = failure.to_string();
@@ -328,6 +343,19 @@ impl Task {
         }
     }
 
+    pub(super) fn on_mdns(&mut self, event: mdns::Event) {
+        if let mdns::Event::Discovered(peers) = event {
+            let peers: Vec<_> = peers
+                .into_iter()
+                .map(|(peer_id, address)| kad::PeerInfo {
+                    peer_id,
+                    addrs: vec![address],
+                })
+                .collect();
+            self.on_discovered(&peers);
+        }
+    }
+
     fn on_discovered(&mut self, peers: &[kad::PeerInfo]) {
         let now = self.shared.now();
         let allows_private = self.settings.allows_private_addresses;
@@ -338,6 +366,10 @@ impl Task {
             else {
                 continue;
             };
+            let relays = filter_relays(&info.addrs, self.settings.has_nat_traversal);
+            if !relays.is_empty() && peer_store.known_peers.needs_relays(peer) {
+                peer_store.known_peers.set_relays(peer, &relays, now);
+            }
             for at in filter_addresses(&info.addrs, allows_private) {
                 peer_store.known_peers.add(
                     PeerAddress {
@@ -360,4 +392,13 @@ fn filter_addresses(addresses: &[libp2p::Multiaddr], allows_private: bool) -> Ve
     let sockets = addresses.iter().filter_map(to_socket_address);
     let reachable = sockets.filter(|at| allows_private || is_public(at.ip()));
     reachable.take(ADDRESSES_MAX).collect()
+}
+
+/// Returns the public relays of the announced circuits, if this node can use them.
+fn filter_relays(addresses: &[libp2p::Multiaddr], has_nat_traversal: bool) -> Vec<PeerAddress> {
+    let relays = addresses.iter().filter_map(to_relay);
+    relays
+        .filter(|relay| has_nat_traversal && is_public(relay.socket_address.ip()))
+        .take(RELAYS_PER_PEER_MAX)
+        .collect()
 }

@@ -89,7 +89,13 @@ async fn invalid_validator_proof_leads_to_a_ban() {
     let validator = key(50).public_key();
     let signature = Signature::new([7; 64]);
     let head = [&[0][..], genesis().get().as_bytes(), &[1]].concat();
-    let proof = [&head[..], validator.as_bytes(), signature.as_bytes()].concat();
+    let proof = [
+        &head[..],
+        validator.as_bytes(),
+        signature.as_bytes(),
+        &[0; 11],
+    ]
+    .concat();
     write_frame(&mut stream, &proof).await;
     raw.wait_until_closed().await;
     assert_banned(&one, 9, "proof").await;

@@ -68,8 +68,9 @@ async fn flood_of_connections_does_not_disturb_connected_peers() {
 async fn inbound_limit_exempts_unconditional_peers() {
     let directory = tempdir().unwrap();
     let mut limited = settings(1, directory.path());
-    limited.limits.inbound_max = 2;
-    assert_eq!(accepted_count(limited.clone(), 5).await, 2);
+    (limited.limits.inbound_max, limited.limits.guest_max) = (2, 1);
+    assert_eq!(accepted_count(limited.clone(), 5).await, 3);
+    limited.limits.guest_max = 0;
     limited.unconditional_peers = [peer(13), peer(14)].into();
     limited.directory = directory.path().join("again");
     assert_eq!(accepted_count(limited, 5).await, 4);

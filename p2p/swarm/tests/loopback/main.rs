@@ -6,12 +6,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod admission;
 mod connections;
 mod discovery;
 mod foreign_peers;
 mod hostile;
 mod limits;
 mod messages;
+mod names;
 mod raw;
 mod validators;
 
@@ -23,7 +25,9 @@ use std::time::Duration;
 
 use pyralog_p2p::{Channel, Event, Network, PeerId, QueueLimits};
 use pyralog_primitives::{GenesisHash, Hash, SecretKey, TimestampMs};
-use pyralog_swarm::{Clock, ConnectionLimits, PeerAddress, StartError, Swarm, SwarmSettings};
+use pyralog_swarm::{
+    Admission, Clock, ConnectionLimits, DnsNames, PeerAddress, StartError, Swarm, SwarmSettings,
+};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
@@ -62,6 +66,11 @@ fn settings(number: u8, directory: &Path) -> SwarmSettings {
         unconditional_peers: BTreeSet::new(),
         allows_private_addresses: true,
         has_discovery: true,
+        has_lan_discovery: false,
+        has_nat_traversal: false,
+        dns: DnsNames::default(),
+        admission: Admission::default(),
+        is_light: false,
         limits: ConnectionLimits {
             inbound_per_host_max: 64,
             inbound_per_subnet_max: 64,

@@ -130,7 +130,7 @@ pub(crate) fn raw_swarm<B: NetworkBehaviour>(
 
 /// Returns a handshake message without a proof.
 pub(crate) fn hello() -> Vec<u8> {
-    [&[0][..], genesis().get().as_bytes(), &[0]].concat()
+    [&[0][..], genesis().get().as_bytes(), &[0; 12]].concat()
 }
 
 pub(crate) async fn write_frame(stream: &mut Stream, word: &[u8]) {

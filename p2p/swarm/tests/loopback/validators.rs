@@ -5,7 +5,7 @@ use tempfile::tempdir;
 
 use crate::{address, genesis, is_connected, key, peer, settings, start, wait_until};
 
-fn proof(validator: u8, node: u8) -> ValidatorProof {
+pub(crate) fn proof(validator: u8, node: u8) -> ValidatorProof {
     ValidatorProof::sign(&key(validator), genesis(), peer(node))
 }
 

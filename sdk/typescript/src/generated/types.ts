@@ -2297,6 +2297,45 @@ export const NodePosition: c.Codec<NodePosition> = c.struct({
     "index": c.integer(64),
 });
 
+/** Step that a height waits in. */
+export type WaitingView = {
+    /** Round in which most of the power is; for attestations, the epoch. */
+    round: number,
+    /** `view_change`, `proposal`, `prevote`, `precommit` or `attestation`. */
+    step: string,
+    /** Validators from which the node has nothing for this step. */
+    missing: Address[],
+    /** Their names, in the same order. */
+    missing_names: string[],
+    /** Power of the other validators. */
+    present_power: VotingPower,
+    /** Power of all validators. */
+    total_power: VotingPower,
+};
+export const WaitingView: c.Codec<WaitingView> = c.struct({
+    "round": c.integer(64),
+    "step": c.string,
+    "missing": c.list(Address),
+    "missing_names": c.list(c.string),
+    "present_power": VotingPower,
+    "total_power": VotingPower,
+});
+
+/** Stall of a chain, as a node sees it. */
+export type StallView = {
+    /** Time without a final block. */
+    seconds: number,
+    /** The height that is not decided. */
+    height: Height,
+    /** Votes that the height waits for; absent if the node does not see any, as under proof of work. */
+    waiting: WaitingView | null,
+};
+export const StallView: c.Codec<StallView> = c.struct({
+    "seconds": c.integer(64),
+    "height": Height,
+    "waiting": c.option(WaitingView),
+});
+
 /** Status of a node. */
 export type NodeStatus = {
     /** Version of the node software. */
@@ -2333,6 +2372,8 @@ export type NodeStatus = {
     suggested_tip: Amount,
     /** Validator address of this node, if it is a validator. */
     validator: Address | null,
+    /** Set while no block has become final for too long. */
+    stall?: StallView | null,
 };
 export const NodeStatus: c.Codec<NodeStatus> = c.struct({
     "version": c.string,
@@ -2352,6 +2393,7 @@ export const NodeStatus: c.Codec<NodeStatus> = c.struct({
     "base_fee": Amount,
     "suggested_tip": Amount,
     "validator": c.option(Address),
+    "stall": c.optional(c.option(StallView)),
 });
 
 /** Record that a hash was known, since when, and by whom. Only the first notarization counts. */
@@ -2391,7 +2433,7 @@ export const Offence: c.Codec<Offence> = c.struct({
 export type PeerView = {
     /** Public key. */
     peer: PublicKey,
-    /** Address of the connection. */
+    /** Address of the connection, or `private`. */
     address: string,
     /** Set if this node dialed the peer. */
     outbound: boolean,
@@ -2416,7 +2458,7 @@ export const PeerView: c.Codec<PeerView> = c.struct({
 
 /** Peers of a node. */
 export type PeersView = {
-    /** Address for peers: `KEY@IP:PORT`; `None` if peer-to-peer networking is disabled. */
+    /** Address for peers: `KEY@HOST:PORT`; `None` if peer-to-peer networking is disabled. */
     address: string | null,
     /** Connected peers. */
     connected: PeerView[],

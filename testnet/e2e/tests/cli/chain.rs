@@ -87,6 +87,7 @@ impl Chain {
             state_root: StateRoot::ZERO,
             oldest: Height::new(0),
             syncing: false,
+            stall: None,
             peers: 0,
             pending: 0,
             base_fee: Amount::new(100),

@@ -171,7 +171,7 @@ fn bootstrap_peers_are_added_without_changing_the_hash() {
         assert!(shell.read("net.toml").contains(comment), "{comment}");
     }
     add(&peers[0]).assert_error(78, "network.bootstrap[2]");
-    add("example.org:1").assert_error(2, "write KEY@IP:PORT");
+    add("example.org:1").assert_error(2, "write KEY@HOST:PORT");
 }
 
 #[test]
@@ -413,4 +413,33 @@ fn file_errors_are_reported() {
             .collect();
         shell.run(&args).assert_error(74, sentence);
     }
+}
+
+#[test]
+fn node_downloads_a_genesis_url_once_and_checks_its_hash() {
+    let shell = Shell::new();
+    shell.write_key("val", 0);
+    for line in [
+        "network genesis new --chain-id demo net.toml",
+        "network genesis add-validator net.toml --name val --stake 1 --key val --password-file password",
+    ] {
+        assert_eq!(shell.run(&crate::shell::words(line)).code, 0);
+    }
+    let document = shell.read("net.toml");
+    let hash = Genesis::parse(&document).unwrap().hash();
+    let is_served = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
+    let serves = is_served.clone();
+    let url = crate::http_server::start(move |_| {
+        if serves.load(std::sync::atomic::Ordering::SeqCst) {
+            (200, document.clone().into_bytes())
+        } else {
+            (404, Vec::new())
+        }
+    });
+    let run = |fragment: &str| shell.run_node(&format!("--genesis {url}{fragment} config show"));
+    run("").assert_error(78, "append #HASH");
+    run(&format!("#{}", "0".repeat(64))).assert_error(78, &format!("its genesis hash is {hash}"));
+    assert_eq!(run(&format!("#{hash}")).code, 0);
+    is_served.store(false, std::sync::atomic::Ordering::SeqCst);
+    assert_eq!(run(&format!("#{hash}")).code, 0);
 }

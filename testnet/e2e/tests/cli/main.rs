@@ -20,6 +20,7 @@ mod participant;
 mod peers;
 mod proofs;
 mod queries;
+mod relay;
 mod roles;
 mod secrets;
 mod shell;

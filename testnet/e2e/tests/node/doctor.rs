@@ -119,10 +119,7 @@ async fn doctor_finds_faults_of_a_stopped_node_and_changes_nothing() {
         ("invalid_config", "PYRALOG_RPC__LISEN=1".to_owned()),
         (
             "invalid_peer",
-            format!(
-                "PYRALOG_P2P__BOOTSTRAP_PEERS={}",
-                peer("seed.example:26656")
-            ),
+            format!("PYRALOG_P2P__BOOTSTRAP_PEERS={}", peer("seed.example")),
         ),
         (
             "unlimited_rpc",

@@ -20,7 +20,7 @@ use libp2p::swarm::{
 };
 use libp2p::{PeerId as LibPeerId, Stream, Swarm, noise, yamux};
 use pyralog_p2p::{Channel, MESSAGE_BYTES_MAX};
-use pyralog_primitives::codec::{Canonical, Version};
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{GenesisHash, PublicKey, SecretKey};
 use pyralog_swarm::{ChannelStream, ChannelUpgrade, Hello};
 use tokio::sync::mpsc;
@@ -171,11 +171,7 @@ impl RawPeer {
 
     /// Connects as a correct peer: with a hello message, and one stream for each channel.
     pub(crate) async fn connect(&mut self) -> Result<Streams, DisconnectReason> {
-        let hello = Hello {
-            version: Version::V1,
-            genesis: self.attacker.genesis,
-            proof: None,
-        };
+        let hello = Hello::new(self.attacker.genesis);
         let mut streams = Streams::default();
         while !streams.is_complete() {
             match self.event().await? {

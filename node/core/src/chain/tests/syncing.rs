@@ -26,7 +26,8 @@ use pyralog_signer::disk::FileDisk;
 use pyralog_store::Store;
 use pyralog_store::replica::{ChainReplica, DurableState};
 use pyralog_swarm::{
-    Clock as SwarmClock, ConnectionLimits as SwarmLimits, PeerAddress, Swarm, SwarmSettings,
+    Admission, Clock as SwarmClock, ConnectionLimits as SwarmLimits, DnsNames, PeerAddress, Swarm,
+    SwarmSettings,
 };
 use pyralog_telemetry::metrics::Metrics;
 use tokio::runtime::Runtime;
@@ -273,6 +274,11 @@ pub(super) fn swarm_settings(
         unconditional_peers: std::collections::BTreeSet::new(),
         allows_private_addresses: true,
         has_discovery: false,
+        has_lan_discovery: false,
+        has_nat_traversal: false,
+        dns: DnsNames::default(),
+        admission: Admission::default(),
+        is_light: false,
         limits: SwarmLimits::default(),
         directory: directory.join("peers"),
         clock: SwarmClock::system(),

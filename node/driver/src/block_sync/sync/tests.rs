@@ -207,7 +207,7 @@ impl World {
         let (mut blocks, mut bytes) = (Vec::new(), 0);
         for height in (from..from + get.count.get()).take_while(|height| *height <= CHAIN_HEIGHT) {
             bytes += self.sizes[usize::try_from(height).unwrap()];
-            if bytes > RESPONSE_BYTES_MAX.get() && !blocks.is_empty() {
+            if bytes > get.bytes_max.get() && !blocks.is_empty() {
                 break;
             }
             blocks.push((height, true));

@@ -19,6 +19,8 @@ const READ_BYTES_MAX: usize = 64 * 1024;
 pub(crate) struct Reader<S> {
     stream: S,
     state: State,
+    /// Number of bytes of messages that were read since the last report.
+    read_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -48,7 +50,13 @@ impl<S: AsyncRead + Unpin> Reader<S> {
         Self {
             stream,
             state: State::BEGIN,
+            read_bytes: 0,
         }
+    }
+
+    /// Returns the number of bytes of messages that were read since the last call.
+    pub(crate) fn take_read_bytes(&mut self) -> u64 {
+        std::mem::take(&mut self.read_bytes)
     }
 
     /// Reads a frame of at most `bytes_max`, once `poll_capacity` reports capacity for a
@@ -106,6 +114,7 @@ impl<S: AsyncRead + Unpin> Reader<S> {
                     let stream = Pin::new(&mut self.stream);
                     let count = ready!(stream.poll_read(context, &mut bytes[*filled..]))?;
                     *filled += check_not_eof(count)?;
+                    self.read_bytes += count as u64;
                 }
             }
         }

@@ -925,6 +925,21 @@ NodePosition: c.Codec[t.NodePosition] = c.struct({
     "index": c.integer(64),
 })
 
+WaitingView: c.Codec[t.WaitingView] = c.struct({
+    "round": c.integer(64),
+    "step": c.string,
+    "missing": c.sequence(Address),
+    "missing_names": c.sequence(c.string),
+    "present_power": VotingPower,
+    "total_power": VotingPower,
+})
+
+StallView: c.Codec[t.StallView] = c.struct({
+    "seconds": c.integer(64),
+    "height": Height,
+    "waiting": c.option(WaitingView),
+})
+
 NodeStatus: c.Codec[t.NodeStatus] = c.struct({
     "version": c.string,
     "chain_id": c.string,
@@ -943,6 +958,7 @@ NodeStatus: c.Codec[t.NodeStatus] = c.struct({
     "base_fee": Amount,
     "suggested_tip": Amount,
     "validator": c.option(Address),
+    "stall": c.optional(c.option(StallView)),
 })
 
 NotarizationState: c.Codec[t.NotarizationState] = c.struct({

@@ -2020,6 +2020,27 @@ class NodePosition(TypedDict):
 
 
 @final
+class WaitingView(TypedDict):
+    """Step that a height waits in."""
+
+    round: int
+    step: str
+    missing: list[Address]
+    missing_names: list[str]
+    present_power: VotingPower
+    total_power: VotingPower
+
+
+@final
+class StallView(TypedDict):
+    """Stall of a chain, as a node sees it."""
+
+    seconds: int
+    height: Height
+    waiting: WaitingView | None
+
+
+@final
 class NodeStatus(TypedDict):
     """Status of a node."""
 
@@ -2040,6 +2061,7 @@ class NodeStatus(TypedDict):
     base_fee: Amount
     suggested_tip: Amount
     validator: Address | None
+    stall: NotRequired[StallView | None]
 
 
 @final

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pyralog_api::PyralogClient;
+use pyralog_driver::block_sync::RESPONSE_BYTES_MAX;
 use pyralog_driver::block_sync::{
     FinalBlock, FinalBlocks, RESPONSE_BLOCK_COUNT_MAX, RequestId, SyncMessage,
 };
@@ -87,6 +88,7 @@ async fn request_blocks_repeatedly(peer: &mut RawPeer) -> Result<Streams, Discon
 
 fn get_blocks(count: BlockCount) -> Vec<u8> {
     let get = SyncMessage::GetBlocks {
+        bytes_max: RESPONSE_BYTES_MAX,
         request: RequestId::new(1),
         from: Height::FIRST,
         count,

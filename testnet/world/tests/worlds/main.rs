@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod topologies;
+
 use std::ops::AddAssign as _;
 
 use pyralog_consensus::Engine;
@@ -13,6 +15,7 @@ use pyralog_primitives::{Address, DurationMs};
 use pyralog_seeds::{Seed, check_seeds, replayed_seed};
 use pyralog_solo::Solo;
 use pyralog_tendermint::Tendermint;
+use pyralog_world::Topology;
 use pyralog_world::{Faults, Options, Outcome, run};
 
 fn pbft(own: Option<Address>) -> Pbft {
@@ -45,6 +48,8 @@ fn options(seed: Seed) -> Options {
         validators: 4,
         transfers: 40,
         has_sql: false,
+        has_staking: false,
+        topology: Topology::Mesh,
         faults: Faults::Benign,
         has_idle_work: true,
     }
@@ -119,6 +124,21 @@ fn pbft_withstands_recombined_messages() {
         sweep(with_adversary, ConsensusKind::Pbft, pbft).offences,
         50,
     );
+}
+
+#[test]
+fn relayed_networks_withstand_faults_and_a_faulty_relay() {
+    let in_line = |options: &mut Options| {
+        (options.topology, options.has_staking, options.transfers) = (Topology::Line, true, 8);
+    };
+    let in_ring = |options: &mut Options| {
+        with_adversary(options);
+        options.topology = Topology::Ring;
+    };
+    sweep(in_line, ConsensusKind::Tendermint, tendermint);
+    sweep(in_line, ConsensusKind::Pbft, pbft);
+    sweep(in_ring, ConsensusKind::Tendermint, tendermint);
+    sweep(in_ring, ConsensusKind::Pbft, pbft);
 }
 
 #[test]

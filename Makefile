@@ -123,7 +123,7 @@ chaos: ## run CHAOS_SEEDS chaos tests (10) of each engine, a participant, a clus
 	scripts/chaos.sh "$$PWD/target/bin/pyralog-testnet" "$$PWD/target/chaos" $(CHAOS_SEEDS) $(SYSTEMS)
 
 .PHONY: links
-links: ## run networks over cut, slow and lossy links and behind NAT, in network namespaces (needs root and nft; 20 minutes)
+links: ## run networks over cut, slow and lossy links and behind NAT, in network namespaces (needs root and nft; half an hour)
 	scripts/programs.sh pyralog-node pyralog pyralog-testnet
 	scripts/links.py target/bin
 

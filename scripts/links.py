@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Runs networks on hosts with cut or slow links, each in its own network namespace.
 
-    links.py PROGRAMS [topologies|slow-link|discovery|internet]...
+    links.py PROGRAMS [topologies|slow-link|discovery|internet|sparse]...
 
 topologies   block rate and missed blocks of four staking validators: in a mesh, line, ring and star, and behind sentries
 slow-link    bytes and time that a new node with four peers needs for a chain, at 8 and at 1 Mbit/s
 discovery    nodes find each other in a LAN, over IPv6, through a forwarded port, and behind two NAT routers
-internet     30 nodes from a DNS seed, with six peers each, delay, loss, NAT and churn; INTERNET_SECONDS (600) without a stall
+internet     30 nodes from a DNS seed, with delay, loss, NAT and churn; INTERNET_SECONDS (600) without a stall
+sparse       the same with six fixed peers for each node, and no two validators connected
 
 Needs root, ip, tc and nft. Fails if a figure misses its limit.
 """
@@ -250,7 +251,7 @@ def measure_topology(kind, links):
         for host in range(host_count):
             validator = f"--validator-key val {KEY}" if host < VALIDATOR_COUNT else ""
             peers.append(network.start(host, f"--genesis net.toml --role network {validator} --set p2p.persistent_peers={','.join(peers)}"))
-        wait_until(lambda: all(network.height(host) > 2 for host in range(host_count)))
+        wait_until(lambda: all(network.height(host) > 20 for host in range(host_count)))
 
         def sample():
             missed = [int(network.query(host, "query missed-blocks val")["missed"]) for host in range(VALIDATOR_COUNT)]
@@ -332,7 +333,7 @@ def check_discovery():
     return True
 
 
-def measure_internet():
+def measure_internet(has_discovery):
     host_count, validators, chance = 30, range(0, 30, 4), random.Random(1)
     with hosts(0, Internet) as network:
         for host in range(host_count):
@@ -341,9 +342,22 @@ def measure_internet():
         network.edit_genesis("[consensus]\n", '[consensus]\nempty_block_interval = "2s"\n')
         network.run(0, "pyralog network genesis add-peer net.toml /dnsaddr/seed.test")
 
+        addresses = {}
+
         def start(host):
             validator = f"--validator-key val {KEY}" if host in validators else ""
-            return network.start(host, f"--genesis net.toml --role network {validator} --set p2p.outbound_target=2 --set p2p.inbound_max=4")
+            peers = "--set p2p.outbound_target=2 --set p2p.inbound_max=4"
+            if addresses:
+                neighbours = [addresses[(host + distance) % host_count] for distance in [-7, -5, -1, 1, 5, 7]]
+                peers = f"--set p2p.persistent_peers_only=true --set p2p.persistent_peers={','.join(neighbours)}"
+            return network.start(host, f"--genesis net.toml --role network {validator} {peers}")
+
+        if not has_discovery:
+            keys = {}
+            for host in range(host_count):
+                keys[host] = start(host)
+                network.processes[host].kill()
+            addresses.update(keys)
 
         network.seed.write_text("\n".join(map(start, [1, 3, 6, 7])))
         for host in set(range(host_count)) - {1, 3, 6, 7}:
@@ -368,5 +382,11 @@ def measure_internet():
         return longest < STALL_SECONDS and not bans
 
 
-PARTS = {"topologies": measure_topologies, "slow-link": measure_slow_link, "discovery": check_discovery, "internet": measure_internet}
+PARTS = {
+    "topologies": measure_topologies,
+    "slow-link": measure_slow_link,
+    "discovery": check_discovery,
+    "internet": lambda: measure_internet(has_discovery=True),
+    "sparse": lambda: measure_internet(has_discovery=False),
+}
 sys.exit(not all([PARTS[part]() for part in sys.argv[2:] or PARTS]))

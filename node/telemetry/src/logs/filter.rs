@@ -16,8 +16,7 @@ const SHOWN_CHARS_MAX: usize = 64;
 
 /// Libraries that log each vote at `info`, repeat what the node logs itself, let peers fill
 /// the log, or warn that a first node has no peers yet. Name them in the filter to see their events.
-const VERBOSE_LIBRARY_LEVELS: &str =
-    "arc_malachitebft=warn,libp2p=warn,libp2p_identify=error,libp2p_kad=error,\
+const VERBOSE_LIBRARY_LEVELS: &str = "arc_malachitebft=warn,libp2p=warn,libp2p_identify=error,libp2p_kad=error,\
      libp2p_autonat=error,libp2p_relay=error,libp2p_dcutr=error,libp2p_mdns=error";
 
 /// Error when parsing a log filter.

@@ -130,6 +130,14 @@ impl Machines {
                 "--home home-{} --join {token}",
                 self.machines.len()
             ));
+            // So that the members have the numbers of their machines.
+            wait_until(
+                || {
+                    self.log(self.machines.len() - 1)
+                        .contains("cluster  member")
+                },
+                || self.logs(),
+            );
         }
         self.wait_until_redundant(dir);
     }

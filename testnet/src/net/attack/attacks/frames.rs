@@ -60,7 +60,11 @@ async fn garbage_on_channel(
     channel: Channel,
     done: &mut AttackRun,
 ) {
-    let attacker = targets.attacker(Attack::Garbage, number);
+    let mut attacker = targets.attacker(Attack::Garbage, number);
+    // After five bans, a node refuses the address before it sees any garbage.
+    if number >= 5 {
+        attacker.from = targets.source_address(Attack::Garbage, 3);
+    }
     let ended = attack_each_node(targets, &attacker, async |mut peer| {
         let mut streams = peer.connect().await?;
         for _ in 0..MESSAGE_COUNT {

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Runs networks on hosts with cut or slow links, each in its own network namespace.
 
-    links.py PROGRAMS [topologies|slow-link|discovery|internet|sparse]...
+    links.py PROGRAMS [topologies|slow-link|trickle|discovery|internet|sparse]...
 
 topologies   block rate and missed blocks of four staking validators: in a mesh, line, ring and star, and behind sentries
 slow-link    bytes and time that a new node with four peers needs for a chain, at 8 and at 1 Mbit/s
+trickle      a new node syncs although nineteen of its twenty peers send very slowly
 discovery    nodes find each other in a LAN, over IPv6, through a forwarded port, and behind two NAT routers
 internet     30 nodes from a DNS seed, with delay, loss, NAT and churn; INTERNET_SECONDS (600) without a stall
 sparse       the same with six fixed peers for each node, and no two validators connected
@@ -305,6 +306,24 @@ def measure_slow_link():
         return is_met
 
 
+def measure_trickle():
+    peer_count = 20
+    with hosts(peer_count + 1) as network:
+        limits = "--set p2p.discovery=false --set p2p.connections_per_subnet_max=64"
+        peers = [network.start(0, f"--dev --role network --data-dir dev --set p2p.enabled=true {limits}")]
+        network.run(0, "pyralog-testnet load --accounts 1000 --rate 2000 --seconds 8")
+        height, full_node = network.height(0), f"--genesis dev/genesis.toml --role network {limits} --set p2p.persistent_peers="
+        peers += [network.start(host, full_node + peers[0]) for host in range(1, peer_count)]
+        for host in range(1, peer_count):
+            wait_until(lambda: network.height(host) >= height)
+            ip(f"netns exec {network.namespace(host)} tc qdisc add dev eth0 root tbf rate 40kbit burst 8k latency 2s")
+        network.start(peer_count, full_node + ",".join(peers))
+        start = time.monotonic()
+        wait_until(lambda: network.height(peer_count) >= height)
+        print(f"synced {network.received_bytes(peer_count) / 1e6:.1f} MB in {time.monotonic() - start:.0f} s; 19 of 20 peers send 5 kB/s", flush=True)
+        return network.query(peer_count, f"query block {height}")["id"] == network.query(0, f"query block {height}")["id"]
+
+
 def check_discovery():
     full_node = "--genesis net.toml --role network"
     validator = f"{full_node} --validator-key val {KEY}"
@@ -385,6 +404,7 @@ def measure_internet(has_discovery):
 PARTS = {
     "topologies": measure_topologies,
     "slow-link": measure_slow_link,
+    "trickle": measure_trickle,
     "discovery": check_discovery,
     "internet": lambda: measure_internet(has_discovery=True),
     "sparse": lambda: measure_internet(has_discovery=False),

@@ -253,7 +253,7 @@ async fn find_offer(
     Some((peer, usable.max_by_key(|snapshot| snapshot.height)?))
 }
 
-/// One peer as the source of light blocks and chunks.
+/// Peer as the source of light blocks and chunks.
 #[derive(Clone, Copy)]
 struct Source<'a> {
     runtime: &'a Runtime,

@@ -32,7 +32,7 @@ pub struct HostName {
     port: u16,
 }
 
-/// One or more peers whose addresses are in the DNS.
+/// Name of a peer or of a seed in the DNS.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerName {
     /// `KEY@HOST:PORT`, or `/dns/HOST/tcp/PORT/p2p/ID`.

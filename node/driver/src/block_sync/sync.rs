@@ -500,7 +500,7 @@ impl<T> BlockSync<T> {
         now: Tick,
     ) -> Option<(Height, BlockCount)> {
         if let Some(outpaced) = self.probes.on_response(peer, id, bytes.get(), now) {
-            // One that has completed its response meanwhile was idle, not slow.
+            // A peer that has completed its response meanwhile was idle, not slow.
             for slow in outpaced {
                 if self.requests.values().any(|request| {
                     request.peer == slow

@@ -33,7 +33,7 @@ pub async fn request_growth(
             path.display()
         ))
     };
-    // That of an earlier request.
+    // Belongs to an earlier request.
     let _ = fs::remove_file(path.join(REFUSAL));
     write_atomically(
         &path.join(REQUEST),

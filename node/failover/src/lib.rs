@@ -1,6 +1,6 @@
 //! Participant on several machines: if one member fails, another one takes its place in the network.
 //!
-//! One member is *active*: it leads the Raft groups `signing` and `chain`, runs the consensus, and executes the blocks.
+//! The *active* member leads the Raft groups `signing` and `chain`, runs the consensus, and executes the blocks.
 //! The others *stand by*.
 //!
 //! ```text

@@ -133,7 +133,7 @@ fn audit(
     };
     let anchors = stored_anchors(&log, genesis, pyramid.cluster().get(), &mut problems)?;
     let forks = find_forks(&anchors, pyramid.cluster().get(), &mut problems);
-    // Whoever has the key of the keeper can start a fork with any history, so the auditor must name it.
+    // The holder of the keeper's key can start a fork with any history, so the auditor must name it.
     let journal = match anchors.last().filter(|last| last.journal != journal) {
         Some(last) => {
             problems.push(match last.fork() {

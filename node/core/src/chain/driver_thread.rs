@@ -61,7 +61,7 @@ pub(super) type Started<E, S, D> = (Driver<E, S, D>, Vec<DriverCommand>);
 /// Drivers that a thread runs.
 pub(super) enum Drivers<E, S, D> {
     One(Box<Started<E, S, D>>),
-    /// One in each tenure of a member.
+    /// Renewed in each tenure of a member.
     InTurn(Box<NetworkGroups>, OpenDuty<E, S, D>),
 }
 

@@ -1,5 +1,5 @@
 # Commands for development. `make` lists them.
-# They write only to the cache and to `target`, except `fix`, `oracle`, `docs`, `install` and the benchmarks.
+# They write only to the cache and to `target`, except `fix`, `oracle`, `regress`, `docs`, `install` and the benchmarks.
 
 # Each recipe is one script, which owns the build directory while it runs.
 SHELL := scripts/with-build
@@ -88,6 +88,12 @@ check: ## run clippy on one crate: make check P=sql
 sqllogictest: ## run the SQL tests of SQLite and DataFusion (downloads them from crates.io and Maven)
 	scripts/sqllogictest.sh "$$PYRALOG_CACHE/sqllogictest" sqlite
 	scripts/crate.sh test sql writes --run-ignored all --no-capture suite_passes
+
+.PHONY: regress
+regress: ## run PostgreSQL's regression suite, and update the compatibility page (F="…" for some files; needs Debian 12)
+	scripts/programs.sh pyralog-node
+	scripts/postgres-suites.sh "$$PYRALOG_CACHE/postgres-suites"
+	scripts/regress.py target/bin/pyralog-node "$$PYRALOG_CACHE/postgres-suites" $(if $(F),--only $(F))
 
 .PHONY: record-chains
 record-chains: ## record the chains that the tests replay again

@@ -1,0 +1,1 @@
+"""Shared parts of the scripts that test a running database. They need only the standard library."""

@@ -1,6 +1,8 @@
 //! Queries for blocks, receipts and indexes.
 
-use pyralog_kv::{CanonicalValue, ReadError, RowError, RowKey, Rows, ScanKind, corrupt_row};
+use pyralog_kv::{
+    CanonicalValue, KeyBounds, ReadError, RowError, RowKey, Rows, ScanKind, corrupt_row,
+};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::receipt::Receipt;
@@ -122,7 +124,8 @@ impl Store {
         let mut start = Vec::new();
         EventKey { term, height }.write(&mut start);
         let reader = self.database.reader();
-        let mut rows = reader.scan::<Events>(&start, ScanKind::Cached);
+        let bounds = KeyBounds::prefix(term.as_bytes()).starting_at(start);
+        let mut rows = reader.scan::<Events>(bounds, ScanKind::Cached);
         let mut places = Vec::new();
         loop {
             let row = rows.row::<Events, _>(|key, postings| {

@@ -5,7 +5,7 @@
 //!
 //! Invariant: decoding never panics, whatever the bytes are.
 
-use pyralog_kv::{CanonicalValue, Family, RowError, RowKey, RowValue, Rows};
+use pyralog_kv::{CanonicalValue, Family, KeyBounds, RowError, RowKey, RowValue, Rows};
 use pyralog_primitives::block::Block;
 use pyralog_primitives::certificate::Certificate;
 use pyralog_primitives::{BlockId, Hash, Height, StateRoot, TransactionId};
@@ -153,6 +153,13 @@ impl<'a> RowKey<'a> for VersionKey<'a> {
 }
 
 impl StateRow<'_> {
+    /// Returns the bounds of the versions of rows with this prefix and a length.
+    pub(crate) fn version_bounds(self, length: usize) -> KeyBounds {
+        let mut prefix = self.first_version(length);
+        prefix.truncate(size_of::<u16>() + self.0.len());
+        KeyBounds::prefix(&prefix)
+    }
+
     /// Returns the start of the versions of rows with this prefix and a length.
     pub(crate) fn first_version(self, length: usize) -> Vec<u8> {
         let mut start = self.0.to_vec();

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use pyralog_kv::{Cursor, ReadError, Reader, ScanKind, corrupt_row};
+use pyralog_kv::{Cursor, KeyBounds, ReadError, Reader, ScanKind, corrupt_row};
 use pyralog_primitives::Height;
 use pyralog_primitives::action::KEY_BYTES_MAX;
 use pyralog_primitives::state::{RowRange, VisitRow};
@@ -39,8 +39,8 @@ impl View {
     ) -> Result<(), HistoryError> {
         let (reader, prefix) = (self.reader(), database_prefix(range.database));
         let mut current = open_current(&reader, &prefix, range);
-        let mut versions = Runs {
-            cursor: reader.scan::<Versions>(&[], ScanKind::Cached),
+        let versions = Runs {
+            reader: &reader,
             prefix: &prefix,
             range,
         };
@@ -87,26 +87,30 @@ impl View {
 
 /// Keys that have versions, in one run for each length.
 struct Runs<'a> {
-    cursor: Cursor<'a>,
+    reader: &'a Reader<'a>,
     prefix: &'a [u8],
     range: RowRange<'a>,
 }
 
 impl Runs<'_> {
     /// Returns the first key of a length from `bound` on; in a reverse scan, the last one before it.
-    fn seek(&mut self, length: usize, bound: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
+    fn seek(&self, length: usize, bound: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         let (row, row_length) = ([self.prefix, bound].concat(), self.prefix.len() + length);
         let mut target = StateRow(&row).first_version(row_length);
         if bound.len() > length {
             // The truncated bound is less than the bound, so the target is after all its heights.
             target.extend([u8::MAX; size_of::<Height>() + 1]);
         }
-        if self.range.is_reverse {
-            self.cursor.seek_before(&target);
+        let run = StateRow(self.prefix).version_bounds(row_length);
+        let cursor = if self.range.is_reverse {
+            let bounds = KeyBounds::between(run.start().to_vec(), target);
+            self.reader
+                .scan_backward::<Versions>(bounds, ScanKind::Cached)
         } else {
-            self.cursor.seek(&target);
-        }
-        let found = self.cursor.row::<Versions, _>(|version, _| {
+            self.reader
+                .scan::<Versions>(run.starting_at(target), ScanKind::Cached)
+        };
+        let found = cursor.row::<Versions, _>(|version, _| {
             let key = key_in(version.row, self.prefix, self.range);
             Ok(key.filter(|key| key.len() == length).map(<[u8]>::to_vec))
         })?;
@@ -133,11 +137,12 @@ fn scan_current(
 }
 
 fn open_current<'r>(reader: &'r Reader<'_>, prefix: &[u8], range: RowRange<'_>) -> Cursor<'r> {
-    let mut cursor = reader.scan::<State>(&[prefix, range.start].concat(), ScanKind::Cached);
+    let bounds = KeyBounds::between([prefix, range.start].concat(), [prefix, range.end].concat());
     if range.is_reverse {
-        cursor.seek_before(&[prefix, range.end].concat());
+        reader.scan_backward::<State>(bounds, ScanKind::Cached)
+    } else {
+        reader.scan::<State>(bounds, ScanKind::Cached)
     }
-    cursor
 }
 
 fn advance(cursor: &mut Cursor<'_>, range: RowRange<'_>) {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use pyralog_kv::{
-    CanonicalValue, KvSnapshot, ReadError, Reader, RowError, RowKey, Rows, ScanKind, corrupt_row,
+    CanonicalValue, KeyBounds, KvSnapshot, ReadError, Reader, RowError, RowKey, Rows, ScanKind,
+    corrupt_row,
 };
 use pyralog_primitives::action::{Key, Name, Writers};
 use pyralog_primitives::block::Block;
@@ -175,7 +176,8 @@ impl View {
         let mut start = Vec::with_capacity(64);
         VersionKey { row, height }.write(&mut start);
         let reader = self.snapshot.reader();
-        let cursor = reader.scan::<Versions>(&start, ScanKind::Cached);
+        let bounds = row.version_bounds(row.0.len()).starting_at(start);
+        let cursor = reader.scan::<Versions>(bounds, ScanKind::Cached);
         let found = cursor.row::<Versions, _>(|key, before| {
             if key.row != row {
                 return Ok(RowHistory::Unchanged);
@@ -226,7 +228,8 @@ impl View {
         let reader = self.snapshot.reader();
         let mut key = Vec::new();
         RowKey::write(&start, &mut key);
-        let mut cursor = reader.scan::<Transactions>(&key, ScanKind::Cached);
+        let mut cursor = reader
+            .scan::<Transactions>(KeyBounds::whole_family().starting_at(key), ScanKind::Cached);
         while let Some((id, place)) = cursor.row::<Transactions, _>(|id, place| Ok((id, place)))? {
             if self.metadata.has_block(place.height) && visit(id, place).is_break() {
                 break;
@@ -247,11 +250,11 @@ impl View {
         let prefix = kind.prefix();
         let reader = self.snapshot.reader();
         // Pages of a scan must not replace those of the ledger in the cache.
-        let mut current = reader.scan::<State>(&prefix, ScanKind::Bulk);
+        let mut current = reader.scan::<State>(KeyBounds::prefix(&prefix), ScanKind::Bulk);
         // Rows that were deleted since have only versions.
         let mut changed = (height < self.head.height).then(|| {
-            let start = StateRow(&prefix).first_version(kind.row_bytes());
-            reader.scan::<Versions>(&start, ScanKind::Bulk)
+            let bounds = StateRow(&prefix).version_bounds(kind.row_bytes());
+            reader.scan::<Versions>(bounds, ScanKind::Bulk)
         });
         loop {
             let next = current.row::<State, _>(|row, value| {
@@ -310,7 +313,10 @@ impl View {
         let mut from = prefix.clone();
         from.extend_from_slice(start);
         let reader = self.snapshot.reader();
-        let mut cursor = reader.scan::<State>(&from, ScanKind::Cached);
+        let mut cursor = reader.scan::<State>(
+            KeyBounds::prefix(&prefix).starting_at(from),
+            ScanKind::Cached,
+        );
         let mut entries = Vec::new();
         while entries.len() < limit {
             let entry = cursor.row::<State, _>(|row, value| {
@@ -336,7 +342,7 @@ impl View {
         mut each: impl FnMut(StateKey, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let reader = self.snapshot.reader();
-        let mut cursor = reader.scan::<State>(&[], ScanKind::Bulk);
+        let mut cursor = reader.scan::<State>(KeyBounds::whole_family(), ScanKind::Bulk);
         loop {
             // An error of `each` does not mean a corrupt row, so it is returned separately.
             let mut result = Ok(());

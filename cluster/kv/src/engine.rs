@@ -11,6 +11,7 @@ use rocksdb::{
     FlushOptions, ReadOptions, ReadTier, WriteBatch, WriteOptions,
 };
 
+use crate::bounds::KeyBounds;
 use crate::error::ReadError;
 use crate::family::Family;
 use crate::options::{SharedOptions, database_options, family_options, read_only_options};
@@ -386,10 +387,26 @@ impl Reader<'_> {
             .collect()
     }
 
-    /// Returns a cursor at the first row of a family at or after `start`.
-    pub fn scan<R: Rows>(&self, start: &[u8], kind: ScanKind) -> Cursor<'_> {
-        let family = self.engine.family(R::FAMILY);
+    /// Returns a cursor at the first row within the bounds.
+    pub fn scan<R: Rows>(&self, bounds: KeyBounds, kind: ScanKind) -> Cursor<'_> {
+        let mut cursor = self.open_cursor(R::FAMILY, bounds, kind);
+        cursor.rows.seek_to_first();
+        cursor
+    }
+
+    /// Returns a cursor at the last row within the bounds.
+    pub fn scan_backward<R: Rows>(&self, bounds: KeyBounds, kind: ScanKind) -> Cursor<'_> {
+        let mut cursor = self.open_cursor(R::FAMILY, bounds, kind);
+        cursor.rows.seek_to_last();
+        cursor
+    }
+
+    fn open_cursor(&self, family: Family, bounds: KeyBounds, kind: ScanKind) -> Cursor<'_> {
         let mut options = ReadOptions::default();
+        options.set_iterate_lower_bound(bounds.start);
+        if let Some(end) = bounds.end {
+            options.set_iterate_upper_bound(end);
+        }
         if let Some(snapshot) = self.snapshot {
             options.set_snapshot(snapshot);
         }
@@ -397,12 +414,9 @@ impl Reader<'_> {
             options.fill_cache(false);
             options.set_readahead_size(1024 * 1024);
         }
-        let mut rows = self.engine.db.raw_iterator_cf_opt(family, options);
-        rows.seek(start);
-        Cursor {
-            family: R::FAMILY,
-            rows,
-        }
+        let handle = self.engine.family(family);
+        let rows = self.engine.db.raw_iterator_cf_opt(handle, options);
+        Cursor { family, rows }
     }
 }
 
@@ -416,7 +430,7 @@ fn take_value<R: Rows, T>(
     taken.map_err(|damage| corrupt_raw_row(R::FAMILY, key, damage))
 }
 
-/// Cursor over the rows of a family.
+/// Cursor over the rows of a family within [`KeyBounds`].
 pub struct Cursor<'engine> {
     family: Family,
     rows: DBRawIterator<'engine>,
@@ -533,9 +547,57 @@ impl Batch<'_> {
 
 #[cfg(test)]
 mod tests {
+    use pyralog_primitives::Height;
+    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
+
     use super::*;
     use crate::Options;
     use crate::family::AccessPattern;
+
+    enum Numbers {}
+
+    impl Rows for Numbers {
+        const FAMILY: Family = Family::META;
+        type Key<'a> = Height;
+        type Value<'a> = Height;
+    }
+
+    #[test]
+    fn cursor_skips_no_tombstones_outside_its_bounds() {
+        let shared = SharedOptions::of(&Options::default());
+        let engine = Engine::in_memory(&[Family::META], &shared).unwrap();
+        let mut batch = engine.batch();
+        for number in (0..768).map(Height::new) {
+            batch.put::<Numbers>(&number, &number);
+            if number.get() / 256 != 1 {
+                batch.delete::<Numbers>(&number);
+            }
+        }
+        engine.write(batch, Durability::Synced).unwrap();
+        let (reader, mut counters) = (engine.reader(), PerfContext::default());
+        set_perf_stats(PerfStatsLevel::EnableCount);
+        let key = |number: u64| number.to_be_bytes().to_vec();
+        let live = KeyBounds::prefix(&key(256)[..7]);
+        for (bounds, row_count, has_tombstones) in [
+            (live.clone(), 256, false),
+            (live.clone().starting_at(key(500)), 12, false),
+            (live.starting_at(key(600)), 0, false),
+            (KeyBounds::between(key(256), key(300)), 44, false),
+            (KeyBounds::whole_family(), 256, true),
+        ] {
+            counters.reset();
+            let mut forward = reader.scan::<Numbers>(bounds.clone(), ScanKind::Cached);
+            let mut backward = reader.scan_backward::<Numbers>(bounds, ScanKind::Cached);
+            for _ in 0..row_count {
+                assert!(forward.rows.valid() && backward.rows.valid());
+                forward.next();
+                backward.previous();
+            }
+            assert!(!forward.rows.valid() && !backward.rows.valid());
+            let skipped = counters.metric(PerfMetric::InternalDeleteSkippedCount);
+            assert_eq!(skipped > 0, has_tombstones, "{row_count} rows");
+        }
+    }
 
     #[test]
     fn bulk_write_flushes_only_the_family_that_it_fills() {

@@ -24,6 +24,7 @@
 //! Bounded resources: the write-ahead log (128 MiB, after which memtables are flushed),
 //! memtables (256 MiB), the block cache ([`Options::cache`]), the engine's info logs (16 MiB).
 
+mod bounds;
 mod checkpoint;
 mod compaction;
 mod database;
@@ -38,6 +39,7 @@ mod recovery;
 mod rows;
 mod verify;
 
+pub use bounds::KeyBounds;
 pub use checkpoint::CheckpointError;
 pub use database::{DatabaseKind, DatabaseMetadata, DiskSpace, KvDatabase, Meta, Writer};
 pub use engine::{

@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 
+use crate::bounds::KeyBounds;
 use crate::database::{DatabaseMetadata, KvDatabase, engine_error};
 use crate::engine::{Engine, Reader, ScanKind};
 use crate::error::{OpenError, ReadError};
@@ -102,7 +103,7 @@ pub fn count<R: Rows>(
     reader: &Reader<'_>,
     check: impl Fn(R::Key<'_>, R::Value<'_>) -> Result<(), RowError>,
 ) -> Result<(Family, u64), ReadError> {
-    let mut cursor = reader.scan::<R>(&[], ScanKind::Bulk);
+    let mut cursor = reader.scan::<R>(KeyBounds::whole_family(), ScanKind::Bulk);
     let mut rows = 0;
     while cursor.row::<R, ()>(&check)?.is_some() {
         rows += 1;

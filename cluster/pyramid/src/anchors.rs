@@ -15,7 +15,7 @@ use crate::header::PartitionId;
 use crate::pyramid::Pyramid;
 use crate::rows::{Anchors, LogKey, ProofValue};
 use crate::rows::{Mark, Marks};
-use crate::snapshot::{PartitionSnapshot, encode};
+use crate::snapshot::PartitionSnapshot;
 
 impl Pyramid {
     /// Stores a verified proof of an anchor durably. It replaces one with the same number of records.
@@ -58,8 +58,7 @@ impl PartitionSnapshot {
     /// Returns the last anchor.
     pub fn latest_anchor(&self) -> Result<Option<(Anchor, ChainProof)>, ReadError> {
         let reader = self.reader();
-        let mut cursor = reader.scan::<Anchors>(&[], ScanKind::Cached);
-        cursor.seek_before(&encode(&self.anchor_key(LeafCount::new(u64::MAX))));
+        let cursor = reader.scan_backward::<Anchors>(self.id.bounds(), ScanKind::Cached);
         let found = cursor.row::<Anchors, _>(|key, proof| self.read_anchor(key, proof))?;
         Ok(found.flatten())
     }
@@ -71,7 +70,7 @@ impl PartitionSnapshot {
         limit: usize,
     ) -> Result<Vec<(Anchor, ChainProof)>, ReadError> {
         let reader = self.reader();
-        let mut cursor = reader.scan::<Anchors>(&encode(&self.anchor_key(from)), ScanKind::Cached);
+        let mut cursor = reader.scan::<Anchors>(self.anchor_key(from).onward(), ScanKind::Cached);
         let mut anchors = Vec::new();
         while anchors.len() < limit {
             let found = cursor.row::<Anchors, _>(|key, proof| self.read_anchor(key, proof))?;

@@ -317,14 +317,12 @@ impl Shared {
         before: LeafCount,
     ) -> Result<Step, ReadError> {
         let reader = self.database.reader();
-        let mut cursor = reader.scan::<History>(start, ScanKind::Bulk);
+        let mut cursor =
+            reader.scan::<History>(id.bounds().starting_at(start.to_vec()), ScanKind::Bulk);
         let (mut step, mut table) = (Step::default(), None);
         let (mut bytes, mut entry_count) = (0, 0);
         loop {
             let has_more = cursor.row::<History, _>(|found, value| {
-                if found.partition != id {
-                    return Ok(false);
-                }
                 let row_table = found.key.first_chunk::<4>().copied();
                 let is_full = bytes >= FILE_CONTENT_BYTES_MAX || entry_count == STEP_ENTRIES_MAX;
                 if is_full || *table.get_or_insert(row_table) != row_table {

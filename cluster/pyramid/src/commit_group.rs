@@ -13,7 +13,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{Builder, JoinHandle};
 
 use pyralog_kv::{
-    Batch, KvDatabase, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind, corrupt_row,
+    Batch, KeyBounds, KvDatabase, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind,
+    corrupt_row,
 };
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
@@ -423,8 +424,6 @@ impl<'database> CommitGroup<'database> {
             key: row.key,
             replaced_by: LeafIndex::new(0),
         };
-        let mut encoded = Vec::new();
-        start.write(&mut encoded);
         let mut last = encode_key(&row);
         let first = last.clone();
         last.extend([u8::MAX; 8]);
@@ -441,7 +440,9 @@ impl<'database> CommitGroup<'database> {
         last.extend(u32::MAX.to_be_bytes());
         self.erased.push((Current::FAMILY, first, last));
         let mut versions = Vec::new();
-        let mut cursor = self.reader.scan::<History>(&encoded, ScanKind::Cached);
+        let mut cursor = self
+            .reader
+            .scan::<History>(start.onward(), ScanKind::Cached);
         loop {
             let found = cursor.row::<History, _>(|found, value| {
                 let is_same = (found.partition, found.key) == (row.partition, row.key);
@@ -838,25 +839,16 @@ impl PartitionRows<'_, '_, '_> {
         current.read::<Current, _>(&mut self.reads, at, take)
     }
 
-    /// Passes the rows and index entries from `start` on to `visit`, as long as they are inside a
-    /// range, until it returns `false`. Those of the group come first.
-    fn visit_range(
-        &self,
-        start: &Key,
-        is_inside: impl Fn(&[u8]) -> bool,
-        visit: VisitEntry<'_>,
-    ) -> Result<(), ReadError> {
-        let start = encode_key(&PartitionKey {
-            partition: self.id,
-            key: start.as_bytes(),
-        });
+    /// Passes the rows and index entries within bounds to `visit`, until it returns `false`. Those
+    /// of the group come first.
+    fn visit_range(&self, bounds: KeyBounds, visit: VisitEntry<'_>) -> Result<(), ReadError> {
         let CommitGroup {
             current, reader, ..
         } = self.group;
-        let from = (Bound::Included(start.as_slice()), Bound::Unbounded);
+        let from = (Bound::Included(bounds.start()), Bound::Unbounded);
         for (key, row) in current.0.range::<[u8], _>(from) {
             let at = PartitionKey::read(key).expect("it was encoded by this module");
-            if at.partition != self.id || !is_inside(at.key) {
+            if !bounds.contains(key) {
                 break;
             }
             let Some(value) = row else { continue };
@@ -865,14 +857,12 @@ impl PartitionRows<'_, '_, '_> {
                 return Ok(());
             }
         }
-        let mut cursor = reader.scan::<Current>(&start, ScanKind::Cached);
+        let mut cursor = reader.scan::<Current>(bounds, ScanKind::Cached);
         loop {
             let goes_on = cursor.row::<Current, _>(|found, value| {
                 // Rows in the overlay were visited above, or are deleted.
                 let is_changed = current.0.contains_key(&encode_key(&found));
-                Ok(found.partition == self.id
-                    && is_inside(found.key)
-                    && (is_changed || visit(found.key, value.0)?))
+                Ok(is_changed || visit(found.key, value.0)?)
             })?;
             if goes_on != Some(true) {
                 return Ok(());
@@ -914,8 +904,8 @@ impl PartitionReader for PartitionRows<'_, '_, '_> {
         prefix: &Key,
         visit: &mut dyn FnMut(&[u8]) -> bool,
     ) -> Result<(), ReadError> {
-        let is_inside = |key: &[u8]| key.starts_with(prefix.as_bytes());
-        self.visit_range(prefix, is_inside, &mut |key, _| Ok(visit(key)))
+        let bounds = self.id.prefix_bounds(prefix.as_bytes());
+        self.visit_range(bounds, &mut |key, _| Ok(visit(key)))
     }
 
     fn visit_indexed_rows(
@@ -924,8 +914,8 @@ impl PartitionReader for PartitionRows<'_, '_, '_> {
         end: &Key,
         visit: &mut dyn FnMut(&[u8]) -> bool,
     ) -> Result<(), ReadError> {
-        let is_inside = |entry: &[u8]| entry < end.as_bytes();
-        self.visit_range(start, is_inside, &mut |entry, target| {
+        let bounds = self.id.bounds_between(start.as_bytes(), end.as_bytes());
+        self.visit_range(bounds, &mut |entry, target| {
             Ok(visit(&IndexTarget::decode(entry, target)?))
         })
     }
@@ -942,9 +932,10 @@ impl PartitionReader for PartitionRows<'_, '_, '_> {
             partition: self.id,
             index: LeafIndex::new(since.get()),
         };
-        let mut start_row = Vec::new();
-        start.write(&mut start_row);
-        let mut cursor = self.group.reader.scan::<Log>(&start_row, ScanKind::Cached);
+        let mut cursor = self
+            .group
+            .reader
+            .scan::<Log>(start.onward(), ScanKind::Cached);
         loop {
             let goes_on = cursor.row::<Log, _>(|found, entry| {
                 if found.partition != self.id {

@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
-use pyralog_kv::{Cursor, ReadError, Rows, ScanKind, corrupt_row};
+use pyralog_kv::{Cursor, ReadError, ScanKind, corrupt_row};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::TransactionNumber;
 use pyralog_types::command::WRITE_COUNT_MAX;
@@ -17,10 +17,7 @@ use pyralog_types::storage::{
 };
 
 use crate::error::SnapshotError;
-use crate::rows::{
-    Current, Deleted, History, HistoryKey, Log, LogKey, PartitionKey, RowHead, StoredRow,
-    ValueBytes,
-};
+use crate::rows::{Current, Deleted, History, HistoryKey, Log, LogKey, RowHead, StoredRow};
 use crate::snapshot::{KeyedRow, PartitionSnapshot, ScanRange, encode};
 use crate::storage::to_sql_row;
 
@@ -139,23 +136,6 @@ impl PartitionSnapshot {
         Ok(LeafCount::new(end))
     }
 
-    /// Returns the row at a cursor, unless it is outside of the range.
-    fn latest_entry<R>(
-        &self,
-        cursor: &Cursor<'_>,
-        range: &KeyRange,
-    ) -> Result<Option<KeyedRow>, ReadError>
-    where
-        R: for<'a> Rows<Key<'a> = PartitionKey<'a>, Value<'a> = ValueBytes<'a>>,
-    {
-        let entry = cursor.row::<R, _>(|found, value| {
-            let is_inside = found.partition == self.id && found.key < range.end.as_slice();
-            let entry = is_inside.then(|| KeyedRow::read(found.key, value));
-            entry.transpose()
-        })?;
-        Ok(entry.flatten())
-    }
-
     /// Returns the next replaced version that is retained.
     fn history_entry(
         &self,
@@ -196,21 +176,23 @@ impl PartitionSnapshot {
     ) -> Result<(), ReadError> {
         let reader = self.reader();
         let start = range.start.as_slice();
-        let from = encode(&self.partition_key(start));
-        let history_from = after.map(|after| HistoryKey {
-            partition: self.id,
-            key: start,
-            replaced_by: LeafIndex::new(after.get() + 1),
-        });
-        let history_from = history_from.map_or_else(|| from.clone(), |key| encode(&key));
-        let mut history = reader.scan::<History>(&history_from, ScanKind::Cached);
-        let mut current = reader.scan::<Current>(&from, ScanKind::Cached);
-        let mut deleted = reader.scan::<Deleted>(&from, ScanKind::Cached);
+        let bounds = self.id.bounds_between(start, &range.end);
+        let mut versions = self.id.history_bounds(start, &range.end);
+        if let Some(after) = after {
+            versions = versions.starting_at(encode(&HistoryKey {
+                partition: self.id,
+                key: start,
+                replaced_by: LeafIndex::new(after.get() + 1),
+            }));
+        }
+        let mut history = reader.scan::<History>(versions, ScanKind::Cached);
+        let mut current = reader.scan::<Current>(bounds.clone(), ScanKind::Cached);
+        let mut deleted = reader.scan::<Deleted>(bounds, ScanKind::Cached);
         let mut replaced = self.history_entry(&mut history, range)?;
         // A row is either current or deleted.
         let mut latest = [
-            self.latest_entry::<Current>(&current, range)?,
-            self.latest_entry::<Deleted>(&deleted, range)?,
+            current.row::<Current, _>(|at, value| KeyedRow::read(at.key, value))?,
+            deleted.row::<Deleted, _>(|at, value| KeyedRow::read(at.key, value))?,
         ];
         let mut ends = TransactionEnds::new();
         loop {
@@ -233,14 +215,14 @@ impl PartitionSnapshot {
                 std::mem::replace(&mut replaced, next)
             } else if is_deleted_next {
                 deleted.next();
-                let next = self.latest_entry::<Deleted>(&deleted, range)?;
+                let next = deleted.row::<Deleted, _>(|at, value| KeyedRow::read(at.key, value))?;
                 // Other members may have deleted this record already.
                 let oldest = self.oldest_version().get();
                 let entry = std::mem::replace(&mut latest[1], next);
                 entry.filter(|entry| entry.row().version.get() >= oldest)
             } else {
                 current.next();
-                let next = self.latest_entry::<Current>(&current, range)?;
+                let next = current.row::<Current, _>(|at, value| KeyedRow::read(at.key, value))?;
                 std::mem::replace(&mut latest[0], next)
             };
             let Some(entry) = entry else { continue };
@@ -308,7 +290,7 @@ impl SqlHistory for PartitionSnapshot {
             index: LeafIndex::new(since.get()),
         };
         let reader = self.reader();
-        let mut cursor = reader.scan::<Log>(&encode(&start), ScanKind::Cached);
+        let mut cursor = reader.scan::<Log>(start.onward(), ScanKind::Cached);
         loop {
             let has_key = cursor.row::<Log, _>(|found, entry| {
                 let is_ours = found.partition == self.id;

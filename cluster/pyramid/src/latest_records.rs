@@ -25,9 +25,9 @@ use crate::header::{ClusterId, PartitionId};
 use crate::prune::own_command;
 use crate::pyramid::{Pyramid, clock_time};
 use crate::replication::CommandLog;
-use crate::rows::{Current, Log, LogKey, PartitionKey, StoredRow};
+use crate::rows::{Current, Log, LogKey, StoredRow};
 use crate::schemas::{system_key, write_to};
-use crate::snapshot::{PartitionSnapshot, encode};
+use crate::snapshot::PartitionSnapshot;
 
 /// Number of records that [`Pyramid::read_latest`] reads. Too low: each call costs a search. Too high:
 /// it cannot be canceled for long.
@@ -158,7 +158,7 @@ impl PartitionSnapshot {
             index: LeafIndex::new(latest.count().get()),
         };
         let reader = self.reader();
-        let mut cursor = reader.scan::<Log>(&encode(&start), ScanKind::Bulk);
+        let mut cursor = reader.scan::<Log>(start.onward(), ScanKind::Bulk);
         for _ in 0..limit {
             let found = cursor.row::<Log, _>(|found, entry| {
                 let is_ours = found.partition == self.id;
@@ -191,12 +191,8 @@ pub(crate) fn read_commitments(
 ) -> Result<BTreeMap<u64, Option<MerkleRoot>>, ReadError> {
     let first = commitment_key(LeafCount::new(0));
     let table = &first.as_bytes()[..KEY_PREFIX_BYTES];
-    let start = PartitionKey {
-        partition,
-        key: table,
-    };
     let mut commitments = BTreeMap::new();
-    let mut cursor = reader.scan::<Current>(&encode(&start), ScanKind::Cached);
+    let mut cursor = reader.scan::<Current>(partition.prefix_bounds(table), ScanKind::Cached);
     loop {
         let is_inside = cursor.row::<Current, _>(|found, value| {
             let is_inside = found.partition == partition && found.key.starts_with(table);

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use pyralog_kv::{Batch, Cursor, ReadError, Reader, RowError, RowKey, Rows, ScanKind, corrupt_row};
-use pyralog_types::command::Command;
+use pyralog_types::command::{Command, KEY_PREFIX_BYTES};
 
 use crate::header::PartitionId;
 use crate::rows::{PartitionKey, ValueBytes};
@@ -94,14 +94,21 @@ impl<'r> PointReader<'r> {
         if !self.uses_cursor {
             return self.reader.get::<R, _>(&key, |value| take(value.0));
         }
-        let (cursor, partition, last) = self.position.get_or_insert_with(|| {
-            let cursor = self.reader.scan::<R>(&encode_key(&key), ScanKind::Cached);
-            (cursor, key.partition, key.key.to_vec())
+        // A cursor only moves forward, and within one index.
+        let index = key.key.get(..KEY_PREFIX_BYTES).unwrap_or(key.key);
+        self.position.take_if(|(_, partition, last)| {
+            *partition != key.partition
+                || last.get(..KEY_PREFIX_BYTES) != Some(index)
+                || key.key < &last[..]
         });
-        if (key.partition, key.key) < (*partition, &last[..]) {
-            cursor.seek(&encode_key(&key));
-        }
-        *partition = key.partition;
+        let (cursor, _, last) = self.position.get_or_insert_with(|| {
+            let bounds = key
+                .partition
+                .prefix_bounds(index)
+                .starting_at(encode_key(&key));
+            let cursor = self.reader.scan::<R>(bounds, ScanKind::Cached);
+            (cursor, key.partition, Vec::new())
+        });
         last.clear();
         last.extend_from_slice(key.key);
         let compare = |cursor: &Cursor<'_>| {

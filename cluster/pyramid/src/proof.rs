@@ -1,6 +1,6 @@
 //! Proofs of records.
 
-use pyralog_kv::{ReadError, Reader, RowError, RowKey, ScanKind, corrupt_row};
+use pyralog_kv::{ReadError, Reader, RowError, ScanKind, corrupt_row};
 use pyralog_primitives::kernel::{RawHash, hash_pairs};
 use pyralog_primitives::merkle::{InclusionProof, MerkleRoot, NodePosition, prove_inclusion};
 use pyralog_primitives::{Domain, Hash, LeafCount, LeafIndex};
@@ -106,9 +106,7 @@ impl PartitionSnapshot {
             partition: self.id,
             index: LeafIndex::new(index),
         };
-        let mut start = Vec::new();
-        key(first).write(&mut start);
-        let mut cursor = reader.scan::<Log>(&start, ScanKind::Cached);
+        let mut cursor = reader.scan::<Log>(key(first).onward(), ScanKind::Cached);
         let mut leaves = Vec::with_capacity(count);
         for index in (first..).take(count) {
             let leaf = cursor.row::<Log, _>(|found, entry| {

@@ -132,11 +132,8 @@ fn delete_expired_sessions(
     id: PartitionId,
     header: &PartitionHeader,
 ) -> Result<(), ReadError> {
-    let mut cursor = reader.scan::<Sessions>(&id.get().to_be_bytes(), ScanKind::Bulk);
+    let mut cursor = reader.scan::<Sessions>(id.bounds(), ScanKind::Bulk);
     while let Some((key, state)) = cursor.row::<Sessions, _>(|key, state| Ok((key, state)))? {
-        if key.partition != id {
-            break;
-        }
         if is_expired(&state, header.time) {
             batch.delete::<Sessions>(&key);
         }

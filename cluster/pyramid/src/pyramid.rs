@@ -9,8 +9,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use pyralog_io::file::rename_durably;
 use pyralog_kv::{
-    Batch, CheckpointError, DatabaseMetadata as _, Durability, KvDatabase, Options, ReadError,
-    Reader, RowError, RowKey, RowValue, ScanKind, StoreStopped,
+    Batch, CheckpointError, DatabaseMetadata as _, Durability, KeyBounds, KvDatabase, Options,
+    ReadError, Reader, RowError, RowValue, ScanKind, StoreStopped,
 };
 use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
 use pyralog_types::command::{COMMAND_BYTES_MAX, Command, TableId};
@@ -443,7 +443,7 @@ fn load_partitions(
 ) -> Result<BTreeMap<PartitionId, Partition>, ReadError> {
     let reader = database.reader();
     let mut partitions = BTreeMap::new();
-    let mut cursor = reader.scan::<Partitions>(&[], ScanKind::Cached);
+    let mut cursor = reader.scan::<Partitions>(KeyBounds::whole_family(), ScanKind::Cached);
     while let Some((id, header)) = cursor.row::<Partitions, _>(|id, header| Ok((id, header)))? {
         let cluster = database.metadata().cluster;
         let schemas = Arc::new(load_schemas(&reader, cluster, id)?);
@@ -464,24 +464,15 @@ pub(crate) fn load_schemas(
         index: 0,
     };
     let prefix = KeyBuilder::new(index).into_bytes();
-    let start = PartitionKey {
-        partition,
-        key: &prefix,
-    };
-    let mut encoded = Vec::new();
-    start.write(&mut encoded);
     let mut schemas = Schemas::new(cluster);
-    let mut cursor = reader.scan::<Current>(&encoded, ScanKind::Cached);
+    let mut cursor = reader.scan::<Current>(partition.prefix_bounds(&prefix), ScanKind::Cached);
     loop {
-        let found = cursor.row::<Current, _>(|key, row| {
-            if key.partition != partition || !key.key.starts_with(&prefix) {
-                return Ok(None);
-            }
+        let found = cursor.row::<Current, _>(|_, row| {
             let row = StoredRow::read(row.0)?;
             let schema = schemas.read_schema(row.values).ok_or(RowError::Invalid)?;
-            Ok(Some((row.version, schema)))
+            Ok((row.version, schema))
         })?;
-        let Some((record, schema)) = found.flatten() else {
+        let Some((record, schema)) = found else {
             return Ok(schemas);
         };
         schemas.add(record, schema);

@@ -5,7 +5,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_kv::AccessPattern::{PointReads, RangeScans};
-use pyralog_kv::{Family, RowError, RowKey, RowValue, Rows};
+use pyralog_kv::{Family, KeyBounds, RowError, RowKey, RowValue, Rows};
 use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{Hash, LeafCount, LeafIndex, TimestampMs};
@@ -13,6 +13,7 @@ use pyralog_records::{Operation, RecordSalts, RecordSecret, TransactionNumber};
 use pyralog_types::command::{KEY_PREFIX_BYTES, Key, SessionId};
 
 use crate::header::{PartitionHeader, PartitionId};
+use crate::snapshot::encode;
 
 const ROWS: Family = Family::new("rows", PointReads);
 const DELETED: Family = Family::new("deleted", PointReads);
@@ -90,6 +91,41 @@ macro_rules! last {
     };
 }
 
+impl PartitionId {
+    /// Returns the bounds of all keys of the partition in a family.
+    pub(crate) fn bounds(self) -> KeyBounds {
+        KeyBounds::prefix(&encode(&self))
+    }
+
+    /// Returns the bounds of the rows and index entries from `start` up to `end`, exclusive.
+    pub(crate) fn bounds_between(self, start: &[u8], end: &[u8]) -> KeyBounds {
+        let at = |key| {
+            encode(&PartitionKey {
+                partition: self,
+                key,
+            })
+        };
+        KeyBounds::between(at(start), at(end))
+    }
+
+    /// Returns the bounds of the keys with a prefix.
+    pub(crate) fn prefix_bounds(self, key: &[u8]) -> KeyBounds {
+        KeyBounds::prefix(&encode(&PartitionKey {
+            partition: self,
+            key,
+        }))
+    }
+
+    /// Returns bounds that include all replaced versions of the rows from `start` up to `end`.
+    pub(crate) fn history_bounds(self, start: &[u8], end: &[u8]) -> KeyBounds {
+        // A key followed by a zero ends a range right after its row, but before its versions.
+        if end.ends_with(&[0]) {
+            return self.bounds_between(start, &[end, &[u8::MAX; 8]].concat());
+        }
+        self.bounds_between(start, end)
+    }
+}
+
 impl RowKey<'_> for PartitionId {
     fn write(&self, row: &mut Vec<u8>) {
         row.extend_from_slice(&self.get().to_be_bytes());
@@ -128,6 +164,15 @@ pub(crate) struct HistoryKey<'a> {
     pub(crate) key: &'a [u8],
     /// Record that replaced the version.
     pub(crate) replaced_by: LeafIndex,
+}
+
+impl HistoryKey<'_> {
+    /// Returns the bounds of this version and the later ones of its row.
+    pub(crate) fn onward(&self) -> KeyBounds {
+        self.partition
+            .prefix_bounds(self.key)
+            .starting_at(encode(self))
+    }
 }
 
 impl<'a> RowKey<'a> for HistoryKey<'a> {
@@ -309,6 +354,13 @@ impl<'a> RowValue<'a> for StoredRow<'a> {
 pub(crate) struct LogKey {
     pub(crate) partition: PartitionId,
     pub(crate) index: LeafIndex,
+}
+
+impl LogKey {
+    /// Returns the bounds of this record and the later ones of its partition.
+    pub(crate) fn onward(&self) -> KeyBounds {
+        self.partition.bounds().starting_at(encode(self))
+    }
 }
 
 impl RowKey<'_> for LogKey {

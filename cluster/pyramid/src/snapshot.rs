@@ -113,10 +113,6 @@ impl<'a> ScanRange<'a> {
             direction,
         }
     }
-
-    fn contains(self, key: &[u8]) -> bool {
-        (self.start..self.end).contains(&key)
-    }
 }
 
 /// Key with its row at an earlier version.
@@ -326,7 +322,7 @@ impl PartitionSnapshot {
             key,
             replaced_by: LeafIndex::new(0),
         };
-        let mut cursor = reader.scan::<History>(&encode(&start), ScanKind::Cached);
+        let mut cursor = reader.scan::<History>(start.onward(), ScanKind::Cached);
         loop {
             let found = cursor.row::<History, _>(|found, value| {
                 let is_same = (found.partition, found.key) == (self.id, key);
@@ -352,7 +348,7 @@ impl PartitionSnapshot {
             key,
             replaced_by: LeafIndex::new(version.get()),
         };
-        let cursor = reader.scan::<History>(&encode(&start), ScanKind::Cached);
+        let cursor = reader.scan::<History>(start.onward(), ScanKind::Cached);
         let found = cursor.row::<History, _>(|found, value| {
             let is_same = (found.partition, found.key) == (self.id, key);
             let at = HistoryKey {
@@ -400,18 +396,13 @@ impl PartitionSnapshot {
         mut visit: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, RowError>,
     ) -> Result<(), ReadError> {
         let reader = self.reader();
-        let mut cursor = reader.scan::<Current>(&encode(&self.partition_key(range.start)), kind);
-        if range.direction == Direction::Backward {
-            cursor.seek_before(&encode(&self.partition_key(range.end)));
-        }
+        let bounds = self.id.bounds_between(range.start, range.end);
+        let mut cursor = match range.direction {
+            Direction::Forward => reader.scan::<Current>(bounds, kind),
+            Direction::Backward => reader.scan_backward::<Current>(bounds, kind),
+        };
         loop {
-            let flow = cursor.row::<Current, _>(|found, value| {
-                let is_inside = found.partition == self.id && range.contains(found.key);
-                if !is_inside {
-                    return Ok(ControlFlow::Break(()));
-                }
-                visit(found.key, value.0)
-            })?;
+            let flow = cursor.row::<Current, _>(|found, value| visit(found.key, value.0))?;
             match flow {
                 Some(ControlFlow::Continue(())) if range.direction == Direction::Backward => {
                     cursor.previous();
@@ -447,15 +438,22 @@ impl PartitionSnapshot {
     ) -> Result<(), SnapshotError> {
         self.check_version(version)?;
         let reader = self.reader();
-        let from = encode(&self.partition_key(range.start));
-        let mut current = reader.scan::<Current>(&from, ScanKind::Cached);
-        let mut history = reader.scan::<History>(&from, ScanKind::Cached);
-        if range.direction == Direction::Backward {
-            let end = encode(&self.partition_key(range.end));
-            current.seek_before(&end);
-            history.seek_before(&end);
-        }
-        let mut now = self.current_entry(&current, range, version)?;
+        let bounds = self.id.bounds_between(range.start, range.end);
+        let kind = ScanKind::Cached;
+        let (mut current, mut history) = match range.direction {
+            Direction::Forward => (
+                reader.scan::<Current>(bounds, kind),
+                reader.scan::<History>(self.id.history_bounds(range.start, range.end), kind),
+            ),
+            Direction::Backward => (
+                reader.scan_backward::<Current>(bounds.clone(), kind),
+                reader.scan_backward::<History>(bounds, kind),
+            ),
+        };
+        let current_entry = |cursor: &Cursor<'_>| {
+            cursor.row::<Current, _>(|found, value| EarlierRow::read(found.key, value, version))
+        };
+        let mut now = current_entry(&current)?;
         let mut replaced = self.replaced_entry(&mut history, range, version)?;
         loop {
             let order = match (&now, &replaced) {
@@ -473,7 +471,7 @@ impl PartitionSnapshot {
                     Direction::Forward => current.next(),
                     Direction::Backward => current.previous(),
                 }
-                let next = self.current_entry(&current, range, version)?;
+                let next = current_entry(&current)?;
                 entry = std::mem::replace(&mut now, next);
             }
             // If the row was replaced since, the current version of it does not count.
@@ -487,20 +485,6 @@ impl PartitionSnapshot {
                 return Ok(());
             }
         }
-    }
-
-    fn current_entry(
-        &self,
-        cursor: &Cursor<'_>,
-        range: ScanRange<'_>,
-        version: LeafCount,
-    ) -> Result<Option<EarlierRow>, ReadError> {
-        let entry = cursor.row::<Current, _>(|found, value| {
-            let is_inside = found.partition == self.id && range.contains(found.key);
-            let entry = is_inside.then(|| EarlierRow::read(found.key, value, version));
-            entry.transpose()
-        })?;
-        Ok(entry.flatten())
     }
 
     /// Returns the next row that a record at or above `version` replaced, as it was then, and moves
@@ -584,7 +568,7 @@ impl PartitionSnapshot {
             partition: self.id,
             index: from,
         };
-        let mut cursor = reader.scan::<Log>(&encode(&start), ScanKind::Cached);
+        let mut cursor = reader.scan::<Log>(start.onward(), ScanKind::Cached);
         let mut changes = Vec::new();
         while changes.len() < limit {
             let found = cursor.row::<Log, _>(|found, entry| {

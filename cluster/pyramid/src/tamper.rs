@@ -21,13 +21,10 @@ impl Pyramid {
     ) -> Result<bool, MaintenanceError> {
         let snapshot = self.snapshot(partition)?;
         let reader = snapshot.reader();
-        let mut cursor = reader.scan::<Current>(&partition.get().to_be_bytes(), ScanKind::Bulk);
+        let mut cursor = reader.scan::<Current>(partition.bounds(), ScanKind::Bulk);
         let mut changed = None;
         while changed.is_none() {
             let is_inside = cursor.row::<Current, _>(|found, value| {
-                if found.partition != partition {
-                    return Ok(false);
-                }
                 // Entries of other indexes are no rows.
                 if found.key.get(4..8) == Some(&[0; 4]) {
                     let row = StoredRow::read(value.0)?;

@@ -14,7 +14,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use pyralog_kv::{Reader, ScanKind};
+use pyralog_kv::{KeyBounds, Reader, ScanKind};
 use pyralog_records::Anchor;
 use pyralog_types::command::TableId;
 
@@ -79,7 +79,7 @@ impl Pyramid {
         let hasher = RecordHasher::default();
         let mut check = |reader: &Reader<'_>| {
             let mut reports = BTreeMap::new();
-            let mut cursor = reader.scan::<Partitions>(&[], ScanKind::Cached);
+            let mut cursor = reader.scan::<Partitions>(KeyBounds::whole_family(), ScanKind::Cached);
             while let Some((id, header)) =
                 cursor.row::<Partitions, _>(|id, header| Ok((id, header)))?
             {

@@ -19,7 +19,6 @@ use crate::error::{CommitError, MaintenanceError};
 use crate::header::PartitionId;
 use crate::pyramid::{Pyramid, Shared};
 use crate::rows::{History, HistoryKey};
-use crate::snapshot::encode;
 
 impl Pyramid {
     /// Removes all versions of the rows that a command erases from the archive. The guard blocks
@@ -102,18 +101,9 @@ impl Shared {
                 key: write.key.as_bytes(),
                 replaced_by: LeafIndex::new(0),
             };
-            let mut cursor = reader.scan::<History>(&encode(&start), ScanKind::Cached);
-            loop {
-                let is_same = cursor.row::<History, _>(|found, value| {
-                    let is_same = (found.partition, found.key) == (partition, start.key);
-                    if is_same {
-                        numbers.extend(Stub::find(value.0)?.map(|stub| stub.number));
-                    }
-                    Ok(is_same)
-                })?;
-                if is_same != Some(true) {
-                    break;
-                }
+            let mut cursor = reader.scan::<History>(start.onward(), ScanKind::Cached);
+            while let Some(stub) = cursor.row::<History, _>(|_, value| Stub::find(value.0))? {
+                numbers.extend(stub.map(|stub| stub.number));
                 cursor.next();
             }
         }

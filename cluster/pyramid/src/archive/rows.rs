@@ -2,7 +2,9 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_archive::{ArchiveFile, ArchivedVersion};
-use pyralog_kv::{Family, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind};
+use pyralog_kv::{
+    Family, KeyBounds, ReadError, Reader, RowError, RowKey, RowValue, Rows, ScanKind,
+};
 use pyralog_primitives::LeafIndex;
 
 use crate::header::PartitionId;
@@ -86,14 +88,10 @@ pub(crate) fn list_files(
     reader: &Reader<'_>,
     partition: PartitionId,
 ) -> Result<Vec<(FileKey, FileEntry)>, ReadError> {
-    let number = 0;
-    let mut cursor =
-        reader.scan::<Files>(&encode(&FileKey { partition, number }), ScanKind::Cached);
+    let bounds = KeyBounds::prefix(&[FILE_PREFIX, &encode(&partition)].concat());
+    let mut cursor = reader.scan::<Files>(bounds, ScanKind::Cached);
     let mut files = Vec::new();
     while let Some((key, entry)) = cursor.row::<Files, _>(|key, entry| Ok((key, entry)))? {
-        if key.partition != partition {
-            break;
-        }
         files.push((key, entry));
         cursor.next();
     }

@@ -60,7 +60,7 @@ impl<'a> PartitionData<'a> {
         };
         let mut latest = LatestRecords::default();
         let mut commitments = read_commitments(reader, id)?;
-        let mut cursor = reader.scan::<Log>(&id.get().to_be_bytes(), ScanKind::Bulk);
+        let mut cursor = reader.scan::<Log>(id.bounds(), ScanKind::Bulk);
         loop {
             tree.check_anchors(log.count, on_problem)?;
             if let Some(root) = commitments.remove(&log.count.get())

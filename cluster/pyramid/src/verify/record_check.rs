@@ -167,10 +167,7 @@ impl RecordCheck<'_, '_> {
         for<'a> R::Key<'a>: PartitionRow<'a>,
     {
         let id = self.data.id;
-        let mut cursor = self
-            .data
-            .reader
-            .scan::<R>(&id.get().to_be_bytes(), ScanKind::Bulk);
+        let mut cursor = self.data.reader.scan::<R>(id.bounds(), ScanKind::Bulk);
         loop {
             let checked = cursor.row::<R, _>(|key, value| {
                 let (is_ours, row_key) = (key.partition() == id, key.row_key());

@@ -38,3 +38,4 @@ mod value;
 mod views;
 
 pub use system::SystemTables;
+pub use tables::setting_description;

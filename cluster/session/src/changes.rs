@@ -262,7 +262,7 @@ pub(crate) fn read_blocks(
 
 fn first_record(snapshot: &Snapshot, environment: &Environment<'_>) -> Result<u64, SqlError> {
     let RetainedVersions { oldest, latest, .. } = snapshot.rows.retained_versions();
-    let from = environment.session.setting(FROM);
+    let from = environment.session.setting(FROM).ok();
     match from.and_then(|from| from.parse::<u64>().ok()) {
         Some(from) if from < oldest.get() => {
             let message = format!("record {from} is no longer retained");

@@ -89,7 +89,7 @@ impl ClientSession {
             self.settings.end_transaction();
             self.client.database.monitor().on_commit();
         } else {
-            self.settings = transaction.settings.clone();
+            self.settings.roll_back_to(transaction.settings.clone());
         }
         if committed.is_ok() && has_changes && self.settings.current.is_on(SIGN_TREE_HEAD) {
             Box::pin(self.sign_tree_head()).await;

@@ -11,7 +11,7 @@ use pyralog_pgwire::{Interrupt, ScramVerifier};
 use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, Sequence};
 use pyralog_sql::{
-    ConnectedClient, Environment, LockStrength, LockWait, Session as _, SystemCatalog,
+    ConnectedClient, Environment, LockStrength, LockWait, Session as _, SettingInfo, SystemCatalog,
     SystemRelation, TransactionModes,
 };
 use pyralog_types::{Datum, SqlError, SqlState, Text, TimeZone, Timestamp};
@@ -25,7 +25,7 @@ use crate::leader::{
 use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
-use crate::settings::{MODE_SETTINGS, RESTRICTED, SessionSettings, mode_setting};
+use crate::settings::{RESTRICTED, SessionSettings};
 use crate::shared;
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
@@ -239,24 +239,12 @@ impl pyralog_sql::Session for Context<'_> {
         &self.client.database.origin().database
     }
 
-    fn setting(&self, name: &str) -> Option<String> {
-        if let Some(value) = mode_setting(self.modes, &name.to_ascii_lowercase()) {
-            return Some(value.to_owned());
-        }
-        let settings = self.settings.borrow();
-        settings.current.get(name).map(std::borrow::Cow::into_owned)
+    fn setting(&self, name: &str) -> Result<String, SqlError> {
+        self.settings.borrow().current.show(name, self.modes)
     }
 
-    fn settings(&self) -> Vec<(String, String)> {
-        let modes = MODE_SETTINGS.iter().filter_map(|name| {
-            let value = mode_setting(self.modes, name)?;
-            Some((*name, value.to_owned()))
-        });
-        let settings = self.settings.borrow().current.all();
-        let settings = settings.into_iter().chain(modes);
-        settings
-            .map(|(name, value)| (name.to_owned(), value))
-            .collect()
+    fn settings(&self) -> Vec<SettingInfo> {
+        self.settings.borrow().current.describe(self.modes)
     }
 
     fn clients(&self) -> Vec<ConnectedClient> {
@@ -267,9 +255,14 @@ impl pyralog_sql::Session for Context<'_> {
         clients
     }
 
-    fn set_setting(&self, name: &str, value: &str, is_local: bool) -> Result<String, SqlError> {
+    fn set_setting(
+        &self,
+        name: &str,
+        value: Option<&str>,
+        is_local: bool,
+    ) -> Result<String, SqlError> {
         let mut settings = self.settings.borrow_mut();
-        settings.set(name, Some(value), is_local, self.catalog)?;
+        settings.set(name, value, is_local, self.catalog)?;
         Ok(settings.current.get(name).unwrap_or_default().into_owned())
     }
 

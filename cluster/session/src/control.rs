@@ -1,8 +1,8 @@
 //! Commands that concern the session: transactions, settings, prepared statements and cursors.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
+use pyralog_catalog::setting_description;
 use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
 use pyralog_pgwire::{Oid, Session as _, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
@@ -19,7 +19,7 @@ use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows};
 use crate::notifications::ChannelCommand;
 use crate::session::ClientSession;
-use crate::settings::{canonical_name, mode_setting, parse_mode, setting_text};
+use crate::settings::{canonical_name, parse_mode, setting_text};
 use crate::shared::COMMAND_SETTING;
 use crate::statement::Statement;
 use crate::transaction::{NamedSavepoint, RollbackPoint, Transaction};
@@ -80,7 +80,7 @@ impl ClientSession {
     pub(crate) fn command_columns(&self, command: &SessionCommand) -> Option<Vec<Column>> {
         match command {
             SessionCommand::Show(Some(name)) => Some(text_columns(&[canonical_name(name)])),
-            SessionCommand::Show(None) => Some(text_columns(&["name", "setting"])),
+            SessionCommand::Show(None) => Some(text_columns(&["name", "setting", "description"])),
             SessionCommand::Fetch {
                 name,
                 is_move: false,
@@ -152,7 +152,7 @@ impl ClientSession {
         self.begin().locked.truncate(point.read_count);
         self.cursors
             .retain(|_, cursor| cursor.opened_at <= point.writes);
-        self.settings = point.settings;
+        self.settings.roll_back_to(point.settings);
         self.channel_commands.truncate(point.channel_command_count);
         self.client.leader.release_since(point.locks);
     }
@@ -448,7 +448,10 @@ impl ClientSession {
                 values,
                 is_local,
             } => {
-                let value = values.as_ref().map(|values| setting_text(name, values));
+                let value = values
+                    .as_ref()
+                    .map(|values| setting_text(name, values))
+                    .transpose()?;
                 if let Some(modes) = parse_mode(name, value.as_deref())? {
                     self.begin().set_modes(modes)?;
                     return Ok(complete("SET"));
@@ -476,20 +479,20 @@ impl ClientSession {
                 Ok(rows("SHOW", vec![vec![text(self.show_command()?)]]))
             }
             SessionCommand::Show(Some(name)) => {
-                let value = match mode_setting(self.begin().modes(), name) {
-                    Some(mode) => Some(mode.to_owned()),
-                    None => self.setting(name).map(Cow::into_owned),
-                };
-                let value = value.ok_or_else(|| {
-                    let message = format!("unrecognized configuration parameter \"{name}\"");
-                    SqlError::new("42704", message)
-                })?;
+                let value = self.settings.current.show(name, self.modes())?;
                 Ok(rows("SHOW", vec![vec![text(value)]]))
             }
             _ => {
-                let all = self.settings.current.all().into_iter();
-                let all = all.map(|(name, value)| vec![text(name), text(value)]);
-                Ok(rows("SHOW", all.collect()))
+                let (settings, modes) = (&self.settings.current, self.modes());
+                let all = settings.describe(modes).into_iter().map(|setting| {
+                    let value = settings.show(setting.name, modes)?;
+                    Ok(vec![
+                        text(setting.name),
+                        text(value),
+                        setting_description(setting.name),
+                    ])
+                });
+                Ok(rows("SHOW", all.collect::<Result<_, SqlError>>()?))
             }
         }
     }

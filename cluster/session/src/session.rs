@@ -91,9 +91,11 @@ impl ClientSession {
             // A wrong setting of a role must not keep it out.
             let _ = settings.set_of_role(name, value, catalog);
         }
+        settings.keep_as_initial("user");
         for (name, value) in &login.settings {
             settings.set(name, Some(value), false, catalog)?;
         }
+        settings.keep_as_initial("client");
         let connected = ConnectedClient {
             process_id: login.process_id,
             role: role.id,
@@ -273,7 +275,7 @@ impl ClientSession {
         self.cursors.clear();
         self.channel_commands.clear();
         if let Some(transaction) = self.take_transaction(false) {
-            self.settings = transaction.settings.clone();
+            self.settings.roll_back_to(transaction.settings.clone());
         }
     }
 
@@ -454,7 +456,7 @@ impl pyralog_pgwire::Session for ClientSession {
         let mut events = std::mem::take(&mut self.events);
         events.retain(|event| match event {
             SessionEvent::Notice(notice) => match notice.severity() {
-                Severity::Debug => least == "debug",
+                Severity::Debug => least.starts_with("debug"),
                 Severity::Notice => !matches!(least, "warning" | "error"),
                 Severity::Warning => least != "error",
                 Severity::Error | Severity::Fatal => true,

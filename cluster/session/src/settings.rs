@@ -1,7 +1,10 @@
 //! Settings of a session: `SET`, `SHOW` and `set_config`.
 //!
-//! Where the database supports only one value of a setting, `SET` accepts that value and rejects
-//! others. Some settings are accepted for compatibility and have no effect.
+//! A setting has its effect or is refused. The exception is a list of tuning settings, which are
+//! validated and ignored. `settings/definitions.txt` has all lists.
+
+mod definition;
+mod number;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,45 +13,16 @@ use std::time::Duration;
 
 use pyralog_pgwire::session::SIGNED_TREE_HEAD;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Role, RoleAttribute, SearchPath};
-use pyralog_sql::{IsolationLevel, TransactionModes};
+use pyralog_sql::expression::{quote_identifier, split_identifiers};
+use pyralog_sql::{IsolationLevel, SettingInfo, TransactionModes};
 use pyralog_types::{SqlError, SqlState, TimeZone};
 
-use crate::distributed::{DISTRIBUTE, DISTRIBUTE_MODES};
-use crate::large_read::{ENGINES, SETTING};
+use self::definition::{Definition, Kind, Permission, check_custom_name, unknown_setting};
+use self::number::NumberType;
 
 /// Maximum length of all settings of a session. Too low: nobody notices. Too high: clients can fill
 /// the memory.
 const BYTES_MAX: usize = 64 * 1024;
-
-/// Values that a setting accepts.
-#[derive(Clone, Copy, Debug)]
-enum Kind {
-    /// `on` or `off`
-    Bool,
-    /// Name of UTF-8, of which only letters and digits count.
-    Encoding,
-    /// Any text.
-    Text,
-    /// Names of the only value, which is stored as the first of them.
-    Fixed(&'static [&'static str]),
-    /// Any of these values.
-    Choice(&'static [&'static str]),
-    /// Milliseconds, or a number with a unit.
-    Duration,
-    /// The same, or −1 for none. Only superusers may change it.
-    LogDuration,
-    TimeZone,
-    SearchPath,
-    /// The server determines the value.
-    ReadOnly,
-}
-
-const ISOLATION_LEVELS: &[&str] = &[
-    "read committed",
-    "read uncommitted",
-    "repeatable read",
-    "serializable",
-];
 
 /// Setting with which the server signs the record log after each commit, in [`SIGNED_TREE_HEAD`].
 pub(crate) const SIGN_TREE_HEAD: &str = "pyralog.sign_tree_head";
@@ -56,102 +30,6 @@ pub(crate) const SIGN_TREE_HEAD: &str = "pyralog.sign_tree_head";
 pub(crate) const RESTRICTED: &str = "pyralog.restricted";
 /// Setting with the time from which the log contains a statement.
 const LOG_MIN_DURATION: &str = "log_min_duration_statement";
-
-/// Settings in the spelling of `SHOW ALL`, with their defaults.
-const KNOWN: &[(&str, &str, Kind)] = &[
-    ("application_name", "", Kind::Text),
-    ("block_size", "8192", Kind::ReadOnly),
-    ("bytea_output", "hex", Kind::Fixed(&["hex"])),
-    ("check_function_bodies", "on", Kind::Bool),
-    ("client_encoding", "UTF8", Kind::Encoding),
-    (
-        "client_min_messages",
-        "notice",
-        Kind::Choice(&["debug", "log", "notice", "warning", "error"]),
-    ),
-    (
-        "DateStyle",
-        "ISO, MDY",
-        Kind::Fixed(&["ISO, MDY", "iso", "iso,mdy", "iso, us"]),
-    ),
-    (
-        "default_table_access_method",
-        "heap",
-        Kind::Fixed(&["heap"]),
-    ),
-    ("default_tablespace", "", Kind::Fixed(&[""])),
-    ("default_toast_compression", "pglz", Kind::Fixed(&["pglz"])),
-    ("default_transaction_deferrable", "off", Kind::Bool),
-    (
-        "default_transaction_isolation",
-        "read committed",
-        Kind::Choice(ISOLATION_LEVELS),
-    ),
-    ("default_transaction_read_only", "off", Kind::Bool),
-    ("enable_bitmapscan", "on", Kind::Bool),
-    ("enable_hashagg", "on", Kind::Bool),
-    ("enable_hashjoin", "on", Kind::Bool),
-    ("enable_indexonlyscan", "on", Kind::Bool),
-    ("enable_indexscan", "on", Kind::Bool),
-    ("enable_material", "on", Kind::Bool),
-    ("enable_mergejoin", "on", Kind::Bool),
-    ("enable_nestloop", "on", Kind::Bool),
-    ("enable_seqscan", "on", Kind::Bool),
-    ("enable_sort", "on", Kind::Bool),
-    ("escape_string_warning", "on", Kind::Bool),
-    ("extra_float_digits", "1", Kind::Choice(&["1", "2", "3"])),
-    ("idle_in_transaction_session_timeout", "0", Kind::Duration),
-    ("idle_session_timeout", "0", Kind::Duration),
-    ("in_hot_standby", "off", Kind::ReadOnly),
-    ("integer_datetimes", "on", Kind::ReadOnly),
-    ("IntervalStyle", "postgres", Kind::Fixed(&["postgres"])),
-    ("is_superuser", "on", Kind::ReadOnly),
-    ("jit", "off", Kind::Bool),
-    ("lc_collate", "C", Kind::ReadOnly),
-    ("lc_ctype", "C", Kind::ReadOnly),
-    ("lock_timeout", "0", Kind::Duration),
-    (LOG_MIN_DURATION, "-1", Kind::LogDuration),
-    ("log_statement", "none", Kind::Fixed(&["none"])),
-    ("maintenance_work_mem", "64MB", Kind::Text),
-    ("max_identifier_length", "63", Kind::ReadOnly),
-    ("max_index_keys", "32", Kind::ReadOnly),
-    (
-        "password_encryption",
-        "scram-sha-256",
-        Kind::Fixed(&["scram-sha-256"]),
-    ),
-    (
-        "plan_cache_mode",
-        "auto",
-        Kind::Choice(&["auto", "force_custom_plan", "force_generic_plan"]),
-    ),
-    (DISTRIBUTE, "auto", Kind::Choice(DISTRIBUTE_MODES)),
-    (SETTING, "auto", Kind::Choice(ENGINES)),
-    (RESTRICTED, "off", Kind::Bool),
-    (SIGN_TREE_HEAD, "off", Kind::Bool),
-    (SIGNED_TREE_HEAD, "", Kind::ReadOnly),
-    ("quote_all_identifiers", "off", Kind::Fixed(&["off"])),
-    ("role", "none", Kind::ReadOnly),
-    ("row_security", "on", Kind::Bool),
-    ("search_path", "\"$user\", public", Kind::SearchPath),
-    ("server_encoding", "UTF8", Kind::ReadOnly),
-    ("server_version", "15.0 (Pyralog)", Kind::ReadOnly),
-    ("server_version_num", "150000", Kind::ReadOnly),
-    ("session_authorization", "", Kind::ReadOnly),
-    ("standard_conforming_strings", "on", Kind::Fixed(&["on"])),
-    ("statement_timeout", "0", Kind::Duration),
-    ("synchronize_seqscans", "on", Kind::Bool),
-    // Each commit is synced, which is more than the other values ask for.
-    (
-        "synchronous_commit",
-        "on",
-        Kind::Choice(&["on", "off", "local", "remote_write", "remote_apply"]),
-    ),
-    ("TimeZone", "UTC", Kind::TimeZone),
-    ("track_activities", "on", Kind::Fixed(&["on"])),
-    ("work_mem", "4MB", Kind::Text),
-    ("xmloption", "content", Kind::Fixed(&["content"])),
-];
 
 /// Role of a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -177,13 +55,23 @@ impl From<&Role> for SessionRole {
     }
 }
 
+/// Value of a setting at the start of a session.
+#[derive(Clone, Debug)]
+struct InitialValue {
+    value: String,
+    /// Origin, as in `pg_settings.source`.
+    source: &'static str,
+}
+
 /// Values of all settings.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
-    /// Values other than the defaults, by the name in lower case.
+    /// Values that the session has set, by the name in lower case.
     values: Arc<BTreeMap<String, String>>,
-    /// Default of `log_min_duration_statement`, which the operator configures.
-    log_min_duration: Arc<str>,
+    /// Values with which the session began, and to which `RESET` returns.
+    initial: Arc<BTreeMap<String, InitialValue>>,
+    /// Role with which the session began.
+    initial_role: Option<SessionRole>,
     /// Signature of the record log after the last commit.
     signed_tree_head: Arc<str>,
     /// Role that has logged in.
@@ -208,10 +96,40 @@ impl SessionSettings {
     /// Creates the settings of a new session. The log has statements that take at least
     /// `log_min_duration`, or none.
     pub(crate) fn new(role: SessionRole, log_min_duration: Option<Duration>) -> Self {
-        let log_min_duration = log_min_duration.map_or("-1".to_owned(), |duration| {
-            format_duration(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
-        });
-        Self::with_defaults(role, log_min_duration.into())
+        let mut settings = Settings {
+            values: Arc::default(),
+            initial: Arc::default(),
+            initial_role: None,
+            signed_tree_head: Arc::default(),
+            login_role: role.clone(),
+            session_role: role,
+            role: None,
+            time_zone: TimeZone::UTC,
+            search_path: Arc::default(),
+        };
+        let millis = log_min_duration.map(|duration| duration.as_millis().to_string());
+        // No statement lasts longer than the maximum of the setting.
+        if let Some(Ok(value)) =
+            millis.map(|millis| NumberType::MILLISECONDS.accept(LOG_MIN_DURATION, &millis))
+        {
+            let source = "configuration file";
+            settings.initial =
+                Arc::new([(LOG_MIN_DURATION.to_owned(), InitialValue { value, source })].into());
+        }
+        settings.update_search_path();
+        Self::from_settings(settings)
+    }
+
+    /// Makes the values that were set so far those to which `RESET` returns.
+    pub(crate) fn keep_as_initial(&mut self, source: &'static str) {
+        let mut settings = Settings::clone(&self.current);
+        let values = Arc::unwrap_or_clone(std::mem::take(&mut settings.values));
+        let values = values
+            .into_iter()
+            .map(|(name, value)| (name, InitialValue { value, source }));
+        Arc::make_mut(&mut settings.initial).extend(values);
+        settings.initial_role.clone_from(&settings.role);
+        *self = Self::from_settings(settings);
     }
 
     /// Sets the signature of the record log, between two transactions.
@@ -219,21 +137,6 @@ impl SessionSettings {
         let signed: Arc<str> = signed.into();
         Arc::make_mut(&mut self.after_commit).signed_tree_head = Arc::clone(&signed);
         Arc::make_mut(&mut self.current).signed_tree_head = signed;
-    }
-
-    fn with_defaults(role: SessionRole, log_min_duration: Arc<str>) -> Self {
-        let mut settings = Settings {
-            values: Arc::default(),
-            log_min_duration,
-            signed_tree_head: Arc::default(),
-            login_role: role.clone(),
-            session_role: role,
-            role: None,
-            time_zone: TimeZone::UTC,
-            search_path: Arc::new(SearchPath::default().with_temporary()),
-        };
-        settings.search_path = Arc::new(settings.to_search_path("\"$user\", public"));
-        Self::from_settings(settings)
     }
 
     fn from_settings(settings: Settings) -> Self {
@@ -254,7 +157,7 @@ impl SessionSettings {
     ) -> Result<(), SqlError> {
         Arc::make_mut(&mut self.current).set(name, value, catalog)?;
         if !is_local {
-            Arc::make_mut(&mut self.after_commit).set(name, value, catalog)?;
+            Arc::make_mut(&mut self.after_commit).apply(name, value, catalog)?;
         }
         Ok(())
     }
@@ -270,27 +173,41 @@ impl SessionSettings {
         Arc::make_mut(&mut self.after_commit).apply(name, Some(value), catalog)
     }
 
-    fn new_session(&self) -> Self {
-        let log_min_duration = Arc::clone(&self.current.log_min_duration);
-        Self::with_defaults(self.current.login_role.clone(), log_min_duration)
-    }
-
-    /// Sets all settings to their defaults, except the roles.
+    /// Returns all settings to their initial values, except the roles.
     pub(crate) fn reset_all(&mut self) {
-        let mut settings = Arc::unwrap_or_clone(self.new_session().current);
-        settings.session_role = self.current.session_role.clone();
-        settings.role.clone_from(&self.current.role);
-        settings.update_search_path();
-        *self = Self::from_settings(settings);
+        for settings in [&mut self.current, &mut self.after_commit].map(Arc::make_mut) {
+            let before = settings.clone();
+            settings.values = Arc::default();
+            settings.keep_custom_names(&before);
+            settings.update_search_path();
+            settings.update_time_zone();
+        }
     }
 
     /// Returns to the state of a new session: `DISCARD ALL`.
     pub(crate) fn discard_all(&mut self) {
-        *self = self.new_session();
+        for settings in [&mut self.current, &mut self.after_commit].map(Arc::make_mut) {
+            settings.session_role = settings.login_role.clone();
+            settings.role.clone_from(&settings.initial_role);
+        }
+        self.reset_all();
+    }
+
+    /// Takes back the changes since an earlier state.
+    pub(crate) fn roll_back_to(&mut self, earlier: Self) {
+        let later = std::mem::replace(self, earlier).current;
+        for settings in [&mut self.current, &mut self.after_commit] {
+            if !Arc::ptr_eq(&settings.values, &later.values) {
+                Arc::make_mut(settings).keep_custom_names(&later);
+            }
+        }
     }
 
     /// Ends those of `SET LOCAL`.
     pub(crate) fn end_transaction(&mut self) {
+        if !Arc::ptr_eq(&self.current.values, &self.after_commit.values) {
+            Arc::make_mut(&mut self.after_commit).keep_custom_names(&self.current);
+        }
         self.current = Arc::clone(&self.after_commit);
     }
 }
@@ -313,28 +230,38 @@ impl Settings {
             }
             _ => {}
         }
-        // The protocol asks for several settings after each statement.
-        let is_lower = !name.bytes().any(|byte| byte.is_ascii_uppercase());
-        let value = if is_lower {
-            self.values.get(name)
-        } else {
-            self.values.get(&name.to_ascii_lowercase())
-        };
-        if let Some(value) = value {
-            return Some(Cow::Borrowed(value));
-        }
-        find(name).map(|(name, default, _)| match *name {
-            LOG_MIN_DURATION => Cow::Borrowed(&*self.log_min_duration),
-            _ => Cow::Borrowed(*default),
-        })
+        let lower = name.to_ascii_lowercase();
+        self.get_override(&lower)
+            .or_else(|| Some(Definition::find(&lower)?.default.as_str()))
+            .map(Cow::Borrowed)
     }
 
-    /// Returns the names and values of all settings.
-    pub(crate) fn all(&self) -> Vec<(&'static str, String)> {
-        let names = KNOWN.iter().map(|(name, ..)| *name);
-        names
-            .map(|name| (name, self.get(name).unwrap_or_default().into_owned()))
-            .collect()
+    /// Returns the rows of `pg_settings` in a transaction with these modes.
+    pub(crate) fn describe(&self, modes: TransactionModes) -> Vec<SettingInfo> {
+        let describe = |definition: &Definition| {
+            let lower = definition.name.to_ascii_lowercase();
+            let initial = self.initial.get(&lower);
+            let reset_value = initial.map_or(&definition.default, |initial| &initial.value);
+            if let Some(mode) = mode_setting(modes, &lower) {
+                return definition.describe(mode, reset_value, "override");
+            }
+            let source = if self.values.contains_key(&lower) {
+                "session"
+            } else {
+                initial.map_or("default", |initial| initial.source)
+            };
+            definition.describe(&self.get(&lower).unwrap_or_default(), reset_value, source)
+        };
+        Definition::listed().map(describe).collect()
+    }
+
+    /// Returns the value of a setting, or of a mode of the transaction.
+    pub(crate) fn show(&self, name: &str, modes: TransactionModes) -> Result<String, SqlError> {
+        mode_setting(modes, &name.to_ascii_lowercase())
+            .map(Cow::Borrowed)
+            .or_else(|| self.get(name))
+            .map(Cow::into_owned)
+            .ok_or_else(|| unknown_setting(name))
     }
 
     /// Reports whether the session has enabled a setting whose default is `off`.
@@ -344,21 +271,26 @@ impl Settings {
 
     /// Returns a setting if the session has set it. The name must be in lower case.
     pub(crate) fn get_override(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str)
+        self.values
+            .get(name)
+            .or_else(|| Some(&self.initial.get(name)?.value))
+            .map(String::as_str)
     }
 
     /// Returns a timeout; `None` if it is zero.
     pub(crate) fn timeout(&self, name: &str) -> Option<Duration> {
-        let value = self.values.get(name)?;
-        let millis = parse_duration(value)?;
-        (millis > 0).then(|| Duration::from_millis(millis))
+        self.duration(name).filter(|duration| !duration.is_zero())
+    }
+
+    /// Returns a duration; `None` if it is not set, or negative.
+    fn duration(&self, name: &str) -> Option<Duration> {
+        let millis = NumberType::MILLISECONDS.parse(self.get_override(name)?)?;
+        Some(Duration::try_from_secs_f64(millis).ok()? / 1_000)
     }
 
     /// Returns the time from which the log contains a statement; `None` if it contains none.
     pub(crate) fn log_min_duration(&self) -> Option<Duration> {
-        let own = self.values.get(LOG_MIN_DURATION);
-        let value = own.map_or(&*self.log_min_duration, String::as_str);
-        parse_duration(value).map(Duration::from_millis)
+        self.duration(LOG_MIN_DURATION)
     }
 
     /// Returns the role whose privileges count.
@@ -373,8 +305,9 @@ impl Settings {
 
     /// Executes `SET ROLE`.
     fn set_role(&mut self, name: Option<&str>, catalog: &Catalog) -> Result<(), SqlError> {
-        self.role = match name.filter(|name| *name != "none") {
-            None => None,
+        self.role = match name {
+            None => self.initial_role.clone(),
+            Some("none") => None,
             Some(name) => {
                 let role = find_role(name, catalog)?;
                 if !catalog.is_member(self.session_role.id, role.id) {
@@ -399,7 +332,8 @@ impl Settings {
             let message = "permission denied to set session authorization";
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }
-        (self.session_role, self.role) = (role, None);
+        self.session_role = role;
+        self.role = self.initial_role.clone().filter(|_| name.is_none());
         self.update_search_path();
         Ok(())
     }
@@ -410,6 +344,23 @@ impl Settings {
         self.search_path = Arc::new(self.to_search_path(&path));
     }
 
+    fn update_time_zone(&mut self) {
+        let zone = self
+            .get_override("timezone")
+            .and_then(TimeZone::from_setting);
+        self.time_zone = zone.unwrap_or(TimeZone::UTC);
+    }
+
+    /// Adds the settings of applications that only another state has. Once set, they exist until the
+    /// session ends, and are empty without a value.
+    fn keep_custom_names(&mut self, other: &Self) {
+        for name in other.values.keys() {
+            if self.get(name).is_none() {
+                Arc::make_mut(&mut self.values).insert(name.clone(), String::new());
+            }
+        }
+    }
+
     /// Returns the text of values for a setting, if it accepts them.
     pub(crate) fn check(
         &self,
@@ -417,18 +368,23 @@ impl Settings {
         values: &[String],
         catalog: &Catalog,
     ) -> Result<String, SqlError> {
-        let mut settings = self.clone();
-        settings.set(name, Some(&setting_text(name, values)), catalog)?;
-        Ok(settings.get(name).unwrap_or_default().into_owned())
+        let text = setting_text(name, values)?;
+        self.clone().set(name, Some(&text), catalog)?;
+        Ok(text)
     }
 
     fn set(&mut self, name: &str, value: Option<&str>, catalog: &Catalog) -> Result<(), SqlError> {
-        let is_restricted = matches!(find(name), Some((_, _, Kind::LogDuration)));
-        if is_restricted && !self.current_role().is_superuser {
-            let message = format!("permission denied to set parameter \"{name}\"");
-            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        match Definition::find(&name.to_ascii_lowercase()).map(|found| found.permission) {
+            Some(Permission::Superuser) if !catalog.is_superuser(self.current_role().id) => {
+                let message = format!("permission denied to set parameter \"{name}\"");
+                Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+            }
+            Some(Permission::Nobody) => {
+                let message = format!("parameter \"{name}\" cannot be changed");
+                Err(SqlError::new(SqlState::RUNTIME_PARAMETER, message))
+            }
+            _ => self.apply(name, value, catalog),
         }
-        self.apply(name, value, catalog)
     }
 
     /// Changes a setting without a check of the permission.
@@ -442,28 +398,27 @@ impl Settings {
         match lower.as_str() {
             "role" => return self.set_role(value, catalog),
             "session_authorization" => return self.set_session_role(value, catalog),
+            mode if MODE_SETTINGS.contains(&mode) => {
+                let error = SqlError::unsupported(format!("changing {mode} in this way"));
+                return Err(error.with_hint("Use SET TRANSACTION."));
+            }
             _ => {}
         }
-        let Some((_, default, kind)) = find(&lower) else {
-            // Names with a dot belong to applications.
-            if !lower.contains('.') {
-                let message = format!("unrecognized configuration parameter \"{name}\"");
-                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-            }
+        let Some(definition) = Definition::find(&lower) else {
+            check_custom_name(name)?;
+            let value = value.or((!self.initial.contains_key(&lower)).then_some(""));
             return self.store(lower, value.map(str::to_owned));
         };
-        let accepted = kind.accept(value.unwrap_or(default));
-        let Some(accepted) = accepted else {
-            return Err(refuse(name, value.unwrap_or(default), *kind));
-        };
-        match kind {
-            Kind::TimeZone => {
-                self.time_zone = TimeZone::find(&accepted).expect("it was found before");
-            }
-            Kind::SearchPath => self.search_path = Arc::new(self.to_search_path(&accepted)),
+        self.store(
+            lower,
+            value.map(|value| definition.accept(value)).transpose()?,
+        )?;
+        match definition.kind {
+            Kind::TimeZone => self.update_time_zone(),
+            Kind::SearchPath => self.update_search_path(),
             _ => {}
         }
-        self.store(lower, value.map(|_| accepted))
+        Ok(())
     }
 
     fn store(&mut self, name: String, value: Option<String>) -> Result<(), SqlError> {
@@ -484,11 +439,14 @@ impl Settings {
 
     /// Returns the schemas of a search path, in which `"$user"` means the one of the user.
     fn to_search_path(&self, value: &str) -> SearchPath {
-        let names = split_names(value).into_iter().filter_map(|name| {
-            let user = &*self.current_role().name;
-            let name = if name == "$user" { user } else { &name };
-            Name::truncated(name).ok()
-        });
+        let names = split_identifiers(value, ',')
+            .into_iter()
+            .flatten()
+            .filter_map(|name| {
+                let user = &*self.current_role().name;
+                let name = if name == "$user" { user } else { &name };
+                Name::truncated(name).ok()
+            });
         SearchPath::new(names.collect()).with_temporary()
     }
 }
@@ -504,14 +462,14 @@ fn find_role(name: &str, catalog: &Catalog) -> Result<SessionRole, SqlError> {
 }
 
 /// Settings that show the modes of the current transaction.
-pub(crate) const MODE_SETTINGS: [&str; 3] = [
+const MODE_SETTINGS: [&str; 3] = [
     "transaction_deferrable",
     "transaction_isolation",
     "transaction_read_only",
 ];
 
 /// Returns the value of one of [`MODE_SETTINGS`].
-pub(crate) fn mode_setting(modes: TransactionModes, name: &str) -> Option<&'static str> {
+fn mode_setting(modes: TransactionModes, name: &str) -> Option<&'static str> {
     let switch = |mode| if mode == Some(true) { "on" } else { "off" };
     Some(match name {
         "transaction_deferrable" => switch(modes.is_deferrable),
@@ -528,167 +486,40 @@ pub(crate) fn parse_mode(
     name: &str,
     value: Option<&str>,
 ) -> Result<Option<TransactionModes>, SqlError> {
-    if !MODE_SETTINGS.contains(&name) {
+    let definition = Definition::find(name).filter(|_| MODE_SETTINGS.contains(&name));
+    let Some((definition, value)) = definition.zip(value) else {
         return Ok(None);
-    }
-    let mut modes = TransactionModes::default();
-    let value = value.unwrap_or_default();
-    let is_on = Kind::Bool.accept(value).map(|value| value == "on");
-    let is_valid = match name {
-        "transaction_isolation" => {
-            let known = Kind::Choice(ISOLATION_LEVELS).accept(value);
-            modes.isolation = known.map(|level| {
-                IsolationLevel::from_name(&level).unwrap_or(IsolationLevel::ReadCommitted)
-            });
-            modes.isolation.is_some()
-        }
-        "transaction_read_only" => {
-            modes.is_read_only = is_on;
-            is_on.is_some()
-        }
-        _ => {
-            modes.is_deferrable = is_on;
-            is_on.is_some()
-        }
     };
-    if is_valid {
-        Ok(Some(modes))
-    } else {
-        Err(refuse(name, value, Kind::Bool))
+    let value = definition.accept(value)?;
+    let mut modes = TransactionModes::default();
+    match name {
+        "transaction_isolation" => {
+            modes.isolation =
+                IsolationLevel::from_name(&value).or(Some(IsolationLevel::ReadCommitted));
+        }
+        "transaction_read_only" => modes.is_read_only = Some(value == "on"),
+        _ => modes.is_deferrable = Some(value == "on"),
     }
+    Ok(Some(modes))
 }
 
 /// Returns the values of `SET` as one text.
-pub(crate) fn setting_text(name: &str, values: &[String]) -> String {
-    if name != "search_path" {
-        return values.join(", ");
+pub(crate) fn setting_text(name: &str, values: &[String]) -> Result<String, SqlError> {
+    match (canonical_name(name), values) {
+        ("search_path", _) => {
+            let names: Vec<_> = values.iter().map(|value| quote_identifier(value)).collect();
+            Ok(names.join(", "))
+        }
+        ("DateStyle", _) | (_, [_]) => Ok(values.join(", ")),
+        _ => Err(SqlError::parameter(format!(
+            "SET {name} takes only one argument"
+        ))),
     }
-    let values = values.iter().map(|value| quote(value));
-    values.collect::<Vec<_>>().join(", ")
-}
-
-/// Quotes a name if it would be read as another one.
-fn quote(name: &str) -> String {
-    let is_plain = |next: char| next.is_ascii_lowercase() || next == '_' || next.is_ascii_digit();
-    if !name.is_empty() && name.chars().all(is_plain) {
-        return name.to_owned();
-    }
-    format!("\"{}\"", name.replace('"', ""))
-}
-
-fn find(lower: &str) -> Option<&'static (&'static str, &'static str, Kind)> {
-    KNOWN
-        .iter()
-        .find(|(name, ..)| name.eq_ignore_ascii_case(lower))
 }
 
 /// Returns the canonical spelling of a setting, such as `DateStyle`.
 pub(crate) fn canonical_name(name: &str) -> &str {
-    find(name).map_or(name, |(known, ..)| known)
-}
-
-fn refuse(name: &str, value: &str, kind: Kind) -> SqlError {
-    if matches!(kind, Kind::ReadOnly) {
-        let message = format!("parameter \"{name}\" cannot be changed");
-        return SqlError::new(SqlState::RUNTIME_PARAMETER, message);
-    }
-    let message = format!("invalid value for parameter \"{name}\": \"{value}\"");
-    let error = SqlError::new(SqlState::INVALID_PARAMETER, message);
-    match kind {
-        Kind::Fixed([only, ..]) => error.with_hint(format!("The only value is \"{only}\".")),
-        Kind::Choice(values) => {
-            error.with_hint(format!("Available values: {}.", values.join(", ")))
-        }
-        Kind::Duration | Kind::LogDuration => {
-            error.with_hint("Valid units are \"ms\", \"s\", \"min\", \"h\" and \"d\".")
-        }
-        _ => error,
-    }
-}
-
-impl Kind {
-    /// Returns the canonical form of a value; `None` if the setting does not accept it.
-    fn accept(self, value: &str) -> Option<String> {
-        let equals = |other: &&&str| other.eq_ignore_ascii_case(value.trim());
-        match self {
-            Self::Text | Self::SearchPath => Some(value.to_owned()),
-            Self::Bool => {
-                let on = ["on", "true", "yes", "1", "t"].iter().any(|on| equals(&on));
-                let off = ["off", "false", "no", "0", "f"]
-                    .iter()
-                    .any(|off| equals(&off));
-                (on || off).then(|| if on { "on" } else { "off" }.to_owned())
-            }
-            Self::Encoding => {
-                let name = value.chars().filter(char::is_ascii_alphanumeric);
-                let name = name.collect::<String>().to_ascii_lowercase();
-                let is_utf8 = matches!(name.as_str(), "utf8" | "unicode" | "sqlascii");
-                is_utf8.then(|| "UTF8".to_owned())
-            }
-            Self::Fixed(values) => {
-                let found = values.iter().any(|other| equals(&other));
-                found.then(|| values[0].to_owned())
-            }
-            Self::Choice(values) => {
-                let found = values.iter().find(equals);
-                found.map(|found| (*found).to_owned())
-            }
-            Self::LogDuration if value.trim() == "-1" => Some("-1".to_owned()),
-            Self::Duration | Self::LogDuration => parse_duration(value).map(format_duration),
-            Self::TimeZone => TimeZone::find(value).map(|zone| zone.to_string()),
-            Self::ReadOnly => None,
-        }
-    }
-}
-
-/// Milliseconds of the units of time, from the largest.
-const UNITS: [(&str, u64); 5] = [
-    ("d", 86_400_000),
-    ("h", 3_600_000),
-    ("min", 60_000),
-    ("s", 1_000),
-    ("ms", 1),
-];
-
-fn parse_duration(value: &str) -> Option<u64> {
-    let value = value.trim();
-    let end = value.find(|next: char| !next.is_ascii_digit());
-    let (number, unit) = value.split_at(end.unwrap_or(value.len()));
-    let factor = match unit.trim() {
-        "" => 1,
-        unit => UNITS.iter().find(|(name, _)| *name == unit)?.1,
-    };
-    let millis = number.parse::<u64>().ok()?.checked_mul(factor)?;
-    // The maximum of PostgreSQL.
-    (millis <= 2_147_483_647).then_some(millis)
-}
-
-fn format_duration(millis: u64) -> String {
-    let unit = UNITS
-        .iter()
-        .find(|(_, factor)| millis.is_multiple_of(*factor));
-    match unit {
-        Some((unit, factor)) if millis > 0 => format!("{}{unit}", millis / factor),
-        _ => "0".to_owned(),
-    }
-}
-
-/// Splits a list of identifiers; those in quotes keep their case.
-fn split_names(list: &str) -> Vec<String> {
-    let mut names = vec![String::new()];
-    let mut is_quoted = false;
-    for next in list.chars() {
-        let name = names.last_mut().expect("there is always a name");
-        match next {
-            '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => names.push(String::new()),
-            next if is_quoted => name.push(next),
-            next if next.is_whitespace() => {}
-            next => name.extend(next.to_lowercase()),
-        }
-    }
-    names.retain(|name| !name.is_empty());
-    names
+    Definition::find(&name.to_ascii_lowercase()).map_or(name, |definition| definition.name)
 }
 
 #[cfg(test)]
@@ -722,10 +553,10 @@ mod tests {
             ("2 min", "2min"),
             ("24h", "1d"),
         ] {
-            assert_eq!(Kind::Duration.accept(input).as_deref(), Some(output));
+            assert_eq!(NumberType::MILLISECONDS.accept("", input).unwrap(), output);
         }
         for wrong in ["", "-1", "1 week", "99999999999999999999", "30d"] {
-            assert_eq!(Kind::Duration.accept(wrong), None);
+            assert!(NumberType::MILLISECONDS.accept("", wrong).is_err());
         }
     }
 
@@ -774,8 +605,8 @@ mod tests {
     fn settings_that_would_have_no_effect_are_refused() {
         let mut settings = settings_of("alice");
         for (name, value, code) in [
-            ("IntervalStyle", "iso_8601", "22023"),
-            ("standard_conforming_strings", "off", "22023"),
+            ("IntervalStyle", "iso_8601", "0A000"),
+            ("standard_conforming_strings", "off", "0A000"),
             ("server_version", "16", "55P02"),
             ("no_such_setting", "1", "42704"),
         ] {

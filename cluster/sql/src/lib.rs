@@ -33,8 +33,8 @@ mod syntax;
 pub mod write;
 
 pub use session::{
-    ConnectedClient, Environment, NoSystemRelations, Session, SystemCatalog, SystemRelation,
-    VirtualRelation, VirtualRows,
+    ConnectedClient, Environment, NoSystemRelations, Session, SettingInfo, SystemCatalog,
+    SystemRelation, VirtualRelation, VirtualRows,
 };
 pub use sql_type::{Field, SqlType, TypeModifier};
 pub use statement::{

@@ -63,13 +63,13 @@ pub trait Session {
         "postgres"
     }
 
-    /// Returns a setting as text; `None` if it does not exist.
-    fn setting(&self, _name: &str) -> Option<String> {
-        None
+    /// Returns a setting as text.
+    fn setting(&self, name: &str) -> Result<String, SqlError> {
+        Err(unknown_setting(name))
     }
 
-    /// Returns the names and values of all settings.
-    fn settings(&self) -> Vec<(String, String)> {
+    /// Returns all settings.
+    fn settings(&self) -> Vec<SettingInfo> {
         Vec::new()
     }
 
@@ -78,8 +78,13 @@ pub trait Session {
         Vec::new()
     }
 
-    /// Changes a setting and returns its new value: `set_config`.
-    fn set_setting(&self, name: &str, _value: &str, _is_local: bool) -> Result<String, SqlError> {
+    /// Changes or resets a setting, and returns its new value: `set_config`.
+    fn set_setting(
+        &self,
+        name: &str,
+        _value: Option<&str>,
+        _is_local: bool,
+    ) -> Result<String, SqlError> {
         Err(unknown_setting(name))
     }
 
@@ -137,6 +142,33 @@ pub trait Session {
     }
 }
 
+/// Setting of a session, as `pg_settings` shows it. Numbers are in the unit of the setting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SettingInfo {
+    /// Name.
+    pub name: &'static str,
+    /// Current value.
+    pub value: String,
+    /// Value without any configuration.
+    pub default: String,
+    /// Value to which `RESET` returns.
+    pub reset_value: String,
+    /// Origin of the current value, such as `session`.
+    pub source: &'static str,
+    /// Roles that may change it: `user`, `superuser` or `internal`.
+    pub context: &'static str,
+    /// Type, such as `integer`.
+    pub type_name: &'static str,
+    /// Unit of a number.
+    pub unit: Option<&'static str>,
+    /// Smallest number.
+    pub min: Option<String>,
+    /// Largest number.
+    pub max: Option<String>,
+    /// Values of the type `enum`.
+    pub choices: Option<Vec<&'static str>>,
+}
+
 /// Client that is connected to the database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectedClient {
@@ -155,7 +187,7 @@ pub struct ConnectedClient {
 }
 
 /// Returns the error for a setting that does not exist.
-pub(crate) fn unknown_setting(name: &str) -> SqlError {
+fn unknown_setting(name: &str) -> SqlError {
     let message = format!("unrecognized configuration parameter \"{name}\"");
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
 }

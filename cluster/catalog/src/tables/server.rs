@@ -1,7 +1,5 @@
 //! Relations about the server and the session: databases, settings and time zones.
 
-use std::collections::BTreeMap;
-
 use pyralog_sql::Environment;
 use pyralog_sql::catalog::ObjectId;
 use pyralog_types::{Datum, Interval, SqlError, TimeZone};
@@ -9,7 +7,7 @@ use pyralog_types::{Datum, Interval, SqlError, TimeZone};
 use super::role::{access_list, owner};
 use crate::constant;
 use crate::layout::Layout;
-use crate::value::{Row, Template, id, oid, text};
+use crate::value::{Row, Template, array, id, oid, text};
 
 /// Encoding UTF-8.
 const UTF8: i32 = 6;
@@ -50,65 +48,63 @@ pub(super) fn tablespaces(_: &Environment<'_>) -> Result<Vec<Row>, SqlError> {
     Ok(rows.into())
 }
 
-/// Units of settings with their size in the smallest one.
-const UNITS: [(&str, &str, i64); 8] = [
-    ("ms", "ms", 1),
-    ("ms", "s", 1_000),
-    ("ms", "min", 60_000),
-    ("ms", "h", 3_600_000),
-    ("ms", "d", 86_400_000),
-    ("kB", "kB", 1),
-    ("kB", "MB", 1_024),
-    ("kB", "GB", 1_048_576),
-];
+/// Returns a column of `pg_settings` that explains a setting; NULL if there is no such text.
+fn setting_text(name: &str, column: &str) -> Datum {
+    let known = constant::rows("pg_settings").expect("PostgreSQL has settings");
+    let column = Layout::of("pg_settings").position(column);
+    known
+        .find(0, &text(name))
+        .first()
+        .map_or(Datum::Null, |row| known.rows()[*row][column].clone())
+}
 
-/// Converts a value such as `5min` to a number of the unit in which `pg_settings` has it.
-fn in_unit(value: &str, unit: &str) -> String {
-    let end = value.find(|next: char| !next.is_ascii_digit());
-    let (number, own) = value.split_at(end.unwrap_or(value.len()));
-    let mut units = UNITS.iter();
-    let factor = units.find(|(base, name, _)| *base == unit && *name == own);
-    let number = number.parse::<i64>().ok().zip(factor);
-    let number = number.and_then(|(number, (_, _, factor))| number.checked_mul(*factor));
-    number.map_or_else(|| value.to_owned(), |number| number.to_string())
+/// Returns the description of a setting, or NULL.
+pub fn setting_description(name: &str) -> Datum {
+    setting_text(name, "short_desc")
 }
 
 pub(super) fn settings(environment: &Environment<'_>) -> Result<Vec<Row>, SqlError> {
-    let layout = Layout::of("pg_settings");
-    let known = constant::rows("pg_settings").expect("PostgreSQL has settings");
-    let known = known.rows().iter().map(|row| (&row[0], row));
-    let known: BTreeMap<_, _> = known.collect();
-    let template = Template::new(
-        "pg_settings",
-        ["name", "setting"],
-        &[
-            ("category", text("Customized Options")),
-            ("context", text("user")),
-            ("vartype", text("string")),
-            ("source", text("default")),
-            ("pending_restart", Datum::Bool(false)),
-        ],
-    );
-    let columns = ["setting", "unit", "context", "boot_val", "source"];
-    let [setting, unit, context, default, source] = columns.map(|column| layout.position(column));
-    let rows = environment
-        .session
-        .settings()
-        .into_iter()
-        .map(|(name, value)| {
-            let Some(known) = known.get(&text(&name)) else {
-                return template.row([text(&name), text(&value)]);
-            };
-            let mut row = known[..layout.columns.len()].to_vec();
-            row[setting] = match &row[unit] {
-                Datum::Text(unit) => text(&in_unit(&value, unit)),
-                _ => text(&value),
-            };
-            if row[context] != text("internal") && row[setting] != row[default] {
-                row[source] = text("session");
-            }
-            row
-        });
+    let columns = [
+        "name",
+        "setting",
+        "unit",
+        "category",
+        "short_desc",
+        "extra_desc",
+        "context",
+        "vartype",
+        "source",
+        "min_val",
+        "max_val",
+        "enumvals",
+        "boot_val",
+        "reset_val",
+    ];
+    let defaults = [("pending_restart", Datum::Bool(false))];
+    let template = Template::new("pg_settings", columns, &defaults);
+    let rows = environment.session.settings().into_iter().map(|setting| {
+        template.row([
+            text(setting.name),
+            text(&setting.value),
+            setting.unit.map_or(Datum::Null, text),
+            match setting_text(setting.name, "category") {
+                Datum::Null => text("Customized Options"),
+                category => category,
+            },
+            setting_description(setting.name),
+            setting_text(setting.name, "extra_desc"),
+            text(setting.context),
+            text(setting.type_name),
+            text(setting.source),
+            setting.min.as_deref().map_or(Datum::Null, text),
+            setting.max.as_deref().map_or(Datum::Null, text),
+            setting.choices.map_or(Datum::Null, |choices| {
+                array(choices.into_iter().map(text).collect())
+            }),
+            text(&setting.default),
+            text(&setting.reset_value),
+        ])
+    });
     Ok(rows.collect())
 }
 

@@ -11,7 +11,7 @@ use super::functions::{array, quote_identifier};
 use super::privilege;
 use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath};
 use crate::privilege::denied;
-use crate::session::{Environment, unknown_setting};
+use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier, TypeName, parse_type_name};
 
 type Outcome = Result<Datum, SqlError>;
@@ -87,9 +87,12 @@ pub fn call_system_function(
         "current_setting" => {
             let name = argument_text(arguments, 0);
             match (session.setting(&name), arguments.get(1)) {
-                (Some(value), _) => text(&value),
-                (None, Some(Datum::Bool(true))) => Datum::Null,
-                _ => return Err(unknown_setting(&name)),
+                (Err(error), Some(Datum::Bool(true)))
+                    if error.state() == SqlState::UNDEFINED_OBJECT =>
+                {
+                    Datum::Null
+                }
+                (value, _) => text(&value?),
             }
         }
         "set_config" => {
@@ -98,11 +101,8 @@ pub fn call_system_function(
                 return Err(SqlError::new(SqlState::NULL_NOT_ALLOWED, message));
             }
             let is_local = matches!(arguments.get(2), Some(Datum::Bool(true)));
-            let value = match &arguments[1] {
-                Datum::Null => String::new(),
-                value => value.to_string(),
-            };
-            text(&session.set_setting(&argument_text(arguments, 0), &value, is_local)?)
+            let value = (!arguments[1].is_null()).then(|| argument_text(arguments, 1));
+            text(&session.set_setting(&argument_text(arguments, 0), value.as_deref(), is_local)?)
         }
         "getdatabaseencoding" | "pg_client_encoding" | "pg_encoding_to_char" => text("UTF8"),
         "pg_char_to_encoding" => Datum::Int4(ENCODING_UTF8),
@@ -339,25 +339,37 @@ fn reference(function: &str, arguments: &[Datum], environment: &Environment<'_>)
     Ok(id_datum(found))
 }
 
+/// Splits a list of identifiers, of which those in quotes keep their case; `None` if it is malformed.
+pub fn split_identifiers(list: &str, separator: char) -> Option<Vec<String>> {
+    let mut names = Vec::new();
+    let mut rest = list.trim_ascii();
+    while !rest.is_empty() {
+        if !names.is_empty() {
+            rest = rest.strip_prefix(separator)?.trim_ascii_start();
+        }
+        let mut quoted = Vec::new();
+        while let Some(inner) = rest.strip_prefix('"') {
+            let (part, after) = inner.split_once('"')?;
+            quoted.push(part);
+            rest = after;
+        }
+        if quoted.is_empty() {
+            let is_end = |next: char| next == separator || next.is_ascii_whitespace();
+            let name = rest.split(is_end).next().filter(|name| !name.is_empty())?;
+            names.push(name.to_ascii_lowercase());
+            rest = &rest[name.len()..];
+        } else {
+            names.push(quoted.join("\""));
+        }
+        rest = rest.trim_ascii_start();
+    }
+    Some(names)
+}
+
 /// Parses the name of an object: `schema."Name"`. It may have the database in front.
 pub fn parse_object_name(text: &str) -> Option<ObjectName> {
-    let mut parts = Vec::new();
-    let mut part = String::new();
-    let mut characters = text.trim().chars().peekable();
-    let mut is_quoted = false;
-    while let Some(next) = characters.next() {
-        match next {
-            '"' if is_quoted && characters.peek() == Some(&'"') => {
-                characters.next();
-                part.push('"');
-            }
-            '"' => is_quoted = !is_quoted,
-            '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
-            next if is_quoted => part.push(next),
-            next => part.extend(next.to_lowercase()),
-        }
-    }
-    let name = Name::truncated(&part).ok()?;
+    let mut parts = split_identifiers(text, '.')?;
+    let name = Name::truncated(&parts.pop()?).ok()?;
     let schema = parts
         .pop()
         .map(|schema| Name::truncated(&schema))

@@ -2,6 +2,8 @@
 //!
 //! The database is a part of the program, so that all members of a cluster have the same rules.
 
+mod setting;
+
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 

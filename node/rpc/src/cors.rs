@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use hyper::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_MAX_AGE, CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, VARY,
+    ACCESS_CONTROL_MAX_AGE, CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, UPGRADE, VARY,
 };
 use hyper::{Method, StatusCode};
 use jsonrpsee::server::{HttpBody, HttpResponse};
@@ -45,6 +45,9 @@ impl CorsPolicy {
     /// Decides by method and headers.
     pub(crate) fn decide(&self, method: &Method, headers: &HeaderMap) -> CorsDecision {
         let Some(origin) = headers.get(ORIGIN) else {
+            if let Some(host) = self.find_rebound_host(method, headers) {
+                return CorsDecision::Respond(self.forbidden_response(&format!("http://{host}")));
+            }
             return CorsDecision::Serve(None);
         };
         let text = origin.to_str().unwrap_or("?");
@@ -82,6 +85,15 @@ impl CorsPolicy {
                 .iter()
                 .any(|origin| cannot_be_rebound(origin) || self.allowed.contains(origin))
         })
+    }
+
+    /// Returns the host of a request without an origin, if a foreign page may have sent it. Browsers
+    /// omit the origin only when a page reads from its own host, and no stranger owns a name without a dot.
+    fn find_rebound_host<'h>(&self, method: &Method, headers: &'h HeaderMap) -> Option<&'h str> {
+        let host = headers.get(HOST)?.to_str().ok()?;
+        let is_read = method.is_safe() && !headers.contains_key(UPGRADE);
+        let is_allowed = !host.contains('.') || self.allows("*") || self.allows_host(headers);
+        (is_read && !is_allowed).then_some(host)
     }
 
     fn allows(&self, origin: &str) -> bool {
@@ -152,6 +164,28 @@ mod tests {
                 let allows = response.headers().contains_key(ACCESS_CONTROL_ALLOW_ORIGIN);
                 (response.status().as_u16(), allows)
             }
+        }
+    }
+
+    #[test]
+    fn read_under_a_foreign_host_is_forbidden() {
+        let policy = CorsPolicy::new(vec!["https://rpc.example".to_owned()], false);
+        for (method, host, is_served) in [
+            (Method::GET, "rebound.example:26657", false),
+            (Method::HEAD, "rebound.example", false),
+            (Method::POST, "rebound.example", true),
+            (Method::GET, "rpc.example", true),
+            (Method::GET, "10.0.0.1:26657", true),
+            (Method::GET, "node:26657", true),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(HOST, HeaderValue::from_static(host));
+            let decision = policy.decide(&method, &headers);
+            assert_eq!(
+                matches!(decision, CorsDecision::Serve(_)),
+                is_served,
+                "{method} {host}"
+            );
         }
     }
 

@@ -204,7 +204,7 @@ impl ClientSession {
         };
         let mut writes = parts.writes.iter();
         let has_erasure = writes.any(|write| write.erased != ErasedContent::Nothing);
-        let role = self.settings.current.session_role().id;
+        let role = self.settings.current.login_role().id;
         let eraser = has_erasure.then(|| base.catalog.role_name(role));
         let command = database
             .build_command(

@@ -17,8 +17,22 @@ use crate::database::read_error;
 use crate::leader::{Operation, Output, unexpected_response, wait_blocking};
 
 impl Context<'_> {
+    /// Checks that the current role may spend the fee of an anchor.
+    fn check_anchor_privilege(&self) -> Result<(), SqlError> {
+        if self
+            .catalog
+            .has_privileges_of(self.role(), ObjectId::CHECKPOINT)
+        {
+            return Ok(());
+        }
+        let message = "must be superuser or have privileges of pg_checkpoint to anchor records";
+        let hint = "Each anchor costs a fee. The server also anchors new records regularly.";
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint))
+    }
+
     /// Anchors all committed records, and returns the number of anchored ones.
     pub(crate) fn anchor(&self) -> Result<Datum, SqlError> {
+        self.check_anchor_privilege()?;
         self.call_leader(Operation::Anchor)?;
         wait_blocking(self.client.leader.wait_for_read())?;
         anchored_count(&self.client.database.record_log().map_err(read_error)?)
@@ -108,6 +122,7 @@ impl Context<'_> {
             _ => ProofScope::Version,
         };
         let proof = if arguments.get(3) == Some(&Datum::Bool(true)) {
+            self.check_anchor_privilege()?;
             let bits = self.prove_latest(index)?;
             let bits = bits.ok_or_else(|| prove_error(ProveError::NotLatest(index)))?;
             self.anchor()?;

@@ -303,6 +303,11 @@ impl Settings {
         &self.session_role
     }
 
+    /// Returns the role that has logged in, which no statement changes.
+    pub(crate) fn login_role(&self) -> &SessionRole {
+        &self.login_role
+    }
+
     /// Executes `SET ROLE`.
     fn set_role(&mut self, name: Option<&str>, catalog: &Catalog) -> Result<(), SqlError> {
         self.role = match name {

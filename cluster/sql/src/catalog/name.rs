@@ -107,6 +107,8 @@ impl ObjectId {
     pub const WRITE_ALL_DATA: Self = Self(6_182);
     /// Role `pg_signal_backend`, whose members can stop the statements of others.
     pub const SIGNAL_BACKEND: Self = Self(4_200);
+    /// Role `pg_checkpoint`, whose members can anchor the record log.
+    pub const CHECKPOINT: Self = Self(4_544);
 
     /// Wraps an id.
     pub const fn new(id: u32) -> Self {

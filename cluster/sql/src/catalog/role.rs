@@ -139,6 +139,7 @@ impl Role {
             (ObjectId::READ_ALL_DATA, "pg_read_all_data"),
             (ObjectId::WRITE_ALL_DATA, "pg_write_all_data"),
             (ObjectId::SIGNAL_BACKEND, "pg_signal_backend"),
+            (ObjectId::CHECKPOINT, "pg_checkpoint"),
         ];
         roles.into_iter().map(|(id, name)| {
             let mut role = Self::new(id, Name::new(name).expect("it is short"));

@@ -55,9 +55,12 @@ pub(crate) fn write(root: &Path, name: &str, content: &[u8]) -> Result<(), Cause
     check_mounted(root)?;
     let path = root.join(name);
     let table = parent_dir(&path);
-    ignore(fs::create_dir(table), io::ErrorKind::AlreadyExists)?;
+    ignore(
+        DirBuilder::new().mode(0o700).create(table),
+        io::ErrorKind::AlreadyExists,
+    )?;
     sync_dir(parent_dir(table))?;
-    Ok(write_atomically(&path, content, Access::Default)?)
+    Ok(write_atomically(&path, content, Access::Owner)?)
 }
 
 /// Reads a file that must have this length.

@@ -15,9 +15,9 @@
 //! Invariant: the count in `ACKNOWLEDGED` never exceeds the number of writes that were
 //! durable when it was written. After a power loss it may be lower.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::Read;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt};
 use std::path::{Path, PathBuf};
 
 use pyralog_io::file::{Access, create_dir_durably, rename_durably, write_atomically};
@@ -167,7 +167,10 @@ impl Layout {
         if new.exists() {
             std::fs::remove_dir_all(&new).map_err(io_error("removing", &new))?;
         }
-        std::fs::create_dir(&new).map_err(io_error("making", &new))
+        DirBuilder::new()
+            .mode(0o700)
+            .create(&new)
+            .map_err(io_error("making", &new))
     }
 
     /// Deletes the store under construction.
@@ -180,7 +183,7 @@ impl Layout {
         let new = self.dir.join(DATA_NEW);
         let write = |name, content: &[u8]| {
             let path = new.join(name);
-            write_atomically(&path, content, Access::Default).map_err(io_error("writing", &path))
+            write_atomically(&path, content, Access::Owner).map_err(io_error("writing", &path))
         };
         write(STORE, store_file_text(&self.kind, id).as_bytes())?;
         write(ACKNOWLEDGED, &encode_acknowledged(writes))?;
@@ -190,7 +193,7 @@ impl Layout {
 
 /// Creates a directory and its parents durably.
 pub(crate) fn make_dir(dir: &Path) -> Result<(), OpenError> {
-    create_dir_durably(dir, Access::Default).map_err(io_error("making", dir))
+    create_dir_durably(dir, Access::Owner).map_err(io_error("making", dir))
 }
 
 fn read_small_file(path: &Path) -> Result<Vec<u8>, std::io::Error> {

@@ -38,7 +38,7 @@ pub async fn request_growth(
     write_atomically(
         &path.join(REQUEST),
         address.unwrap_or_default().as_bytes(),
-        Access::Default,
+        Access::Owner,
     )
     .map_err(|error| rejected(error.to_string()))?;
     let start = Instant::now();
@@ -75,5 +75,5 @@ pub fn take_growth_request(path: &Path) -> Option<String> {
 
 /// Tells the sender of a request why the node stays alone.
 pub fn refuse_growth(path: &Path, cause: &str) -> io::Result<()> {
-    write_atomically(&path.join(REFUSAL), cause.as_bytes(), Access::Default)
+    write_atomically(&path.join(REFUSAL), cause.as_bytes(), Access::Owner)
 }

@@ -178,7 +178,7 @@ fn read_mark(dir: &Path) -> Result<ScarabTime, OpenError> {
 
 /// Creates a directory and its parents, and syncs them.
 fn make_dir(dir: &Path) -> Result<(), OpenError> {
-    create_dir_durably(dir, Access::Default).map_err(io_error("creating", dir))
+    create_dir_durably(dir, Access::Owner).map_err(io_error("creating", dir))
 }
 
 fn lock_dir(dir: &Path) -> Result<LockFile, OpenError> {

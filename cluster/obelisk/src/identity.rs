@@ -139,7 +139,7 @@ impl Identity {
             let text = format!("{content}{}", hash_line(&content));
             file.write_all(text.as_bytes())
         };
-        write_atomically_with(&path, Access::Default, fill).map_err(io_error("writing", &path))
+        write_atomically_with(&path, Access::Owner, fill).map_err(io_error("writing", &path))
     }
 }
 

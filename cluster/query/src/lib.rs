@@ -38,7 +38,9 @@ mod scan;
 mod sum;
 mod values;
 
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
@@ -134,6 +136,10 @@ impl QueryEngine {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&options.spill_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(options.thread_count)
             .thread_name("pyralog-query")

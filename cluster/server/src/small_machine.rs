@@ -81,7 +81,7 @@ impl<S: SmallState> SmallMachine<S> {
         }
         let applied = state.applied.as_ref().map(Applied::encode);
         let bytes = borsh::to_vec(&(applied, &state.content))?;
-        write_atomically_with(&self.path, Access::Default, |file| {
+        write_atomically_with(&self.path, Access::Owner, |file| {
             file.write_all(blake3::hash(&bytes).as_bytes())?;
             file.write_all(&bytes)
         })?;

@@ -6,7 +6,7 @@
 
 use std::marker::PhantomData;
 use std::path::Path;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 use pyralog_primitives::codec::Canonical;
@@ -109,6 +109,8 @@ pub struct KvDatabase<M> {
     writer: Mutex<Writer>,
     stopped: OnceLock<StoreStopped>,
     pub(crate) is_purge_canceled: AtomicBool,
+    /// Disk space of the admitted writes that are in progress.
+    pub(crate) claimed_bytes: AtomicU64,
 }
 
 /// State that only the current writer accesses.
@@ -225,6 +227,7 @@ impl<M: DatabaseMetadata> KvDatabase<M> {
             }),
             stopped: OnceLock::new(),
             is_purge_canceled: AtomicBool::new(false),
+            claimed_bytes: AtomicU64::new(0),
         }
     }
 

@@ -37,6 +37,7 @@ mod log_file;
 mod options;
 mod recovery;
 mod rows;
+mod space;
 mod verify;
 
 pub use bounds::KeyBounds;
@@ -50,4 +51,5 @@ pub use family::{AccessPattern, Family};
 pub use import::Import;
 pub use options::Options;
 pub use rows::{CanonicalValue, RowError, RowKey, RowValue, Rows};
+pub use space::{DiskFull, SpaceClaim};
 pub use verify::{RowCounts, VerifyError, count};

@@ -25,6 +25,7 @@ impl Pyramid {
         count: LeafCount,
         proof: &ChainProof,
     ) -> Result<(), CommitError> {
+        self.check_space_for_cleanup()?;
         if let Some(log) = self.log.get() {
             return self.replicate_anchor(&**log, count, proof).await;
         }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_kv::{ReadError, StoreStopped};
+use pyralog_kv::{DiskFull, ReadError, StoreStopped};
 use pyralog_primitives::{LeafCount, LeafIndex, TimestampMs};
 use pyralog_records::{SchemaHash, ValuesError};
 use pyralog_types::command::{COMMAND_BYTES_MAX, Conflict, InvalidCommand, Key};
@@ -145,6 +145,9 @@ pub enum CommitError {
     /// A row could not be read. The operator must act.
     #[error(transparent)]
     Read(#[from] ReadError),
+    /// The disk has no room. Nothing has changed; the operator must act.
+    #[error(transparent)]
+    DiskFull(#[from] DiskFull),
     /// This or an earlier write failed. It is unknown whether the command is durable. The
     /// operator must act.
     #[error(transparent)]

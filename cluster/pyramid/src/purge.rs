@@ -114,6 +114,9 @@ fn purge(shared: &Shared) -> Result<bool, StoreStopped> {
     if ranges.is_empty() {
         return Ok(true);
     }
+    if shared.database.check_space_for_cleanup().is_err() {
+        return Ok(false);
+    }
     shared.drop_snapshots();
     let last_erasure = shared.purge.last_erasure.load(Ordering::Relaxed);
     let is_complete = shared

@@ -9,8 +9,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use pyralog_io::file::rename_durably;
 use pyralog_kv::{
-    Batch, CheckpointError, DatabaseMetadata as _, Durability, KeyBounds, KvDatabase, Options,
-    ReadError, Reader, RowError, RowValue, ScanKind, StoreStopped,
+    Batch, CheckpointError, DatabaseMetadata as _, DiskFull, Durability, KeyBounds, KvDatabase,
+    Options, ReadError, Reader, RowError, RowValue, ScanKind, SpaceClaim, StoreStopped,
 };
 use pyralog_primitives::{Domain, DomainHasher, Hash, LeafCount, TimestampMs};
 use pyralog_types::command::{COMMAND_BYTES_MAX, Command, TableId};
@@ -186,6 +186,16 @@ impl Pyramid {
     /// Returns the failure of the disk after which the store refuses writes, if there was one.
     pub fn stopped(&self) -> Option<&StoreStopped> {
         self.shared.database.stopped()
+    }
+
+    /// Admits a command of this length if the disk has room for it.
+    pub fn claim_space(&self, length: usize) -> Result<SpaceClaim<'_>, DiskFull> {
+        self.shared.database.claim_space(length)
+    }
+
+    /// Admits work that frees disk space in the end.
+    pub fn check_space_for_cleanup(&self) -> Result<(), DiskFull> {
+        self.shared.database.check_space_for_cleanup()
     }
 
     /// Opens the database in a directory that must contain one.

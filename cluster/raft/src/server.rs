@@ -12,6 +12,7 @@ use pyralog_primitives::codec::{self, List};
 
 use crate::applier::{SnapshotData, SnapshotOf};
 use crate::blocking::run_blocking;
+use crate::format::entry_bytes;
 use crate::group::Group;
 use crate::host::{RaftHost, RequestHandler};
 use crate::message::{Append, AppendOutcome, Message, Request, Response, TransferOutcome};
@@ -193,7 +194,16 @@ async fn handle_append<Rt: AsyncRuntime>(
     if append.vote.candidate != from {
         return None;
     }
-    let response = group.raft.append_entries(append.into_openraft()).await;
+    let request = append.into_openraft::<Rt>();
+    let entries = &request.entries;
+    if !entries.is_empty()
+        && !group
+            .machine
+            .has_room(entries.iter().map(entry_bytes).sum())
+    {
+        return None;
+    }
+    let response = group.raft.append_entries(request).await;
     AppendOutcome::new(&response.ok()?)
 }
 

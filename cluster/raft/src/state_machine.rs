@@ -104,6 +104,12 @@ pub trait StateMachine: Send + Sync + 'static {
     /// commands are applied.
     fn sync(&self) -> io::Result<()>;
 
+    /// Reports whether the disk has room to log and apply entries of this length. A follower without
+    /// room refuses them, and the leader sends them again later.
+    fn has_room(&self, _bytes: usize) -> bool {
+        true
+    }
+
     /// Opens a snapshot of the data. Later commands do not change it.
     fn snapshot(&self) -> io::Result<Snapshot>;
 

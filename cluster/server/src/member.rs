@@ -171,6 +171,7 @@ impl PyramidMember {
             let (step_down, stepping_down) = watch::channel(false);
             let leadership = tokio::spawn(leadership.run(stepping_down));
             tokio::spawn(Arc::clone(&gateway).run(database.clone()));
+            let (watched, mut failure) = (database.clone(), None);
             let ended = async {
                 tokio::select! {
                     // New clients turn to other members. Transactions end before the gateway closes.
@@ -179,6 +180,7 @@ impl PyramidMember {
                         return drop(socket.take());
                     }
                     () = self.wait_for_snapshot_or_failure(|| leadership.is_finished()) => {}
+                    stopped = watched.watch_disk() => failure = Some(stopped),
                 }
                 gateway.close().await;
             };
@@ -194,6 +196,9 @@ impl PyramidMember {
             let stopped = |error: tokio::task::JoinError| MemberError::Stopped(error.to_string());
             leadership.await.map_err(stopped)??;
             served?;
+            if let Some(stopped) = failure {
+                return Err(ServerError::Stopped(stopped));
+            }
         }
         self.purging.shutdown().await;
         self.raft.membership.transfer_leadership(&self.group).await;

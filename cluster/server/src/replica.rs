@@ -16,7 +16,7 @@ use pyralog_kv::Options;
 use pyralog_pyramid::{ClusterId, PartitionId, Pyramid};
 use pyralog_raft::{Applied, Snapshot, SnapshotInstaller, StateMachine};
 use pyralog_session::ROWS;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use rustix::fs::{CWD, RenameFlags, renameat_with, statvfs};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
@@ -29,6 +29,9 @@ pub(crate) const PARTITION: PartitionId = PartitionId::new(0);
 /// Time that a snapshot waits for the sessions of this member to end. Too low: the member must restart. Too
 /// high: it stays behind.
 const SESSIONS_TIMEOUT: Duration = Duration::from_mins(1);
+/// Free disk space below which a follower refuses entries. It matters only until the leader knows that the
+/// disk is full. Too low: a write fails, and the member exits. Too high: it falls behind on a small disk.
+const FREE_BYTES_MIN: u64 = 8 << 20;
 
 /// Copy of the database on this member. Clones share it.
 #[derive(Clone)]
@@ -182,6 +185,14 @@ impl StateMachine for PartitionCopy {
 
     fn sync(&self) -> io::Result<()> {
         self.pyramid()?.sync().map_err(io::Error::other)
+    }
+
+    fn has_room(&self, bytes: usize) -> bool {
+        // The entries go to the Raft log and to the write-ahead log of the rows.
+        let needed = FREE_BYTES_MIN + 2 * bytes as u64;
+        !statvfs(&self.0.dir).is_ok_and(|disk| {
+            disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < needed
+        })
     }
 
     fn snapshot(&self) -> io::Result<Snapshot> {

@@ -7,11 +7,11 @@ use std::sync::{Arc, Weak};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use pyralog_kv::Options;
+use pyralog_kv::{Options, StoreStopped};
 use pyralog_pgwire::{LocalConnector, LocalListener, Settings, local_channel};
 use pyralog_session::{Database, Services, WeakDatabase};
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::access::{Access, AccessError};
@@ -61,6 +61,9 @@ pub enum ServerError {
     /// The member of a cluster cannot start or continue.
     #[error(transparent)]
     Member(#[from] MemberError),
+    /// A write to the disk has failed.
+    #[error(transparent)]
+    Stopped(StoreStopped),
     /// The listener for clients cannot be used.
     #[error("cannot listen for clients: {0}")]
     Listener(io::Error),
@@ -169,12 +172,18 @@ impl Server {
             Mode::Single(database, settings) => async move {
                 let listener = TcpListener::from_std(listener).map_err(ServerError::Listener)?;
                 let mut tasks = context.tasks.start(&database);
+                let (watched, (failed, mut failure)) = (database.clone(), oneshot::channel());
                 let stop = async move {
-                    stop.await;
+                    tokio::select! {
+                        () = stop => {}
+                        stopped = watched.watch_disk() => drop(failed.send(stopped)),
+                    }
                     tasks.shutdown().await;
                 };
                 pyralog_pgwire::serve(listener, database, *settings, stop.boxed()).await;
-                Ok(())
+                failure
+                    .try_recv()
+                    .map_or(Ok(()), |stopped| Err(ServerError::Stopped(stopped)))
             }
             .boxed(),
         }

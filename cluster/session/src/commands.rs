@@ -5,6 +5,8 @@ use pyralog_pyramid::{CommitError, LogError, Rejection};
 use pyralog_types::command::{Condition, Conflict, IndexWrite, WRITE_COUNT_MAX, Write};
 use pyralog_types::{SqlError, SqlState};
 
+use crate::disk::disk_full;
+
 type Bounded<T> = List<T, WRITE_COUNT_MAX>;
 type Changes = (Bounded<Write>, Bounded<IndexWrite>, Bounded<Condition>);
 
@@ -58,6 +60,7 @@ pub(crate) fn commit_error(error: &CommitError) -> SqlError {
         CommitError::Log(LogError::OutcomeUnknown) => {
             SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, error.to_string())
         }
+        CommitError::DiskFull(cause) => disk_full(cause),
         CommitError::Invalid(_) => SqlError::new(SqlState::INTERNAL, error.to_string()),
         _ => SqlError::new(SqlState::IO_ERROR, error.to_string()),
     }

@@ -39,6 +39,7 @@ use tracing::warn;
 use crate::activity::Clients;
 use crate::anchoring::AnchorRequests;
 use crate::commands::{check_counts, commit_error, sort_writes};
+use crate::disk::DiskAlarm;
 use crate::external::{DatabaseRows, ExternalTables};
 use crate::kind::{DatabaseKind, Local, Replicated, Topology};
 use crate::leader::{Gateway, LeaderService, PeerNotification};
@@ -170,6 +171,7 @@ struct Parts {
     monitor: Monitor,
     notifications: Notifications,
     anchor_requests: AnchorRequests,
+    disk_alarm: DiskAlarm,
     started_at: Timestamp,
     memory: MemoryPool,
     /// Engine for large reads, which the first one starts; `None` if that has failed.
@@ -210,6 +212,7 @@ impl Parts {
             monitor: Monitor::new(services.observer, services.log_min_duration),
             notifications: Notifications::default(),
             anchor_requests: AnchorRequests::default(),
+            disk_alarm: DiskAlarm::default(),
             started_at: now().0,
             memory: new_pool(),
             query_engine: OnceLock::new(),
@@ -414,6 +417,10 @@ impl Database {
         &self.0.notifications
     }
 
+    pub(crate) fn disk_alarm(&self) -> &DiskAlarm {
+        &self.0.disk_alarm
+    }
+
     pub(crate) fn anchor_requests(&self) -> &AnchorRequests {
         &self.0.anchor_requests
     }
@@ -426,6 +433,7 @@ impl Database {
     /// Commits to the latest records of all rows, and proves that `record` is one of them; `None` if it
     /// is not. In a cluster, only the leader can.
     pub(crate) fn prove_latest(&self, record: LeafIndex) -> Result<Option<LatestBits>, SqlError> {
+        let _space = self.claim_space(0)?;
         let bits = self.0.pyramid.prove_latest(PARTITION, record);
         bits.map_err(|error| match error {
             MaintenanceError::Commit(error) => commit_error(&error),
@@ -594,6 +602,10 @@ impl Database {
         catalog_version: LeafCount,
         eraser: Option<&str>,
     ) -> Result<Command, SqlError> {
+        if self.gateway().is_some() {
+            // The leader may not know yet that the disk of this member is full.
+            self.claim_local_space(0)?;
+        }
         let mut writes = parts.writes;
         let transaction = TransactionNumber::new(self.next_id().await?);
         for schema in &parts.schemas {
@@ -625,6 +637,7 @@ impl Database {
 
     /// Applies a command durably. In a cluster, only the leader can.
     pub(crate) async fn apply(&self, command: Command) -> Result<(), SqlError> {
+        let _space = self.claim_space(borsh::object_length(&command).map_err(read_error)?)?;
         let committed = self.0.pyramid.commit(PARTITION, command).await;
         committed.map(|_| ()).map_err(|error| commit_error(&error))
     }

@@ -71,6 +71,7 @@ mod control;
 mod copy;
 mod cursor;
 mod database;
+mod disk;
 mod distributed;
 mod execute;
 mod external;

@@ -223,6 +223,8 @@ sql_states! {
     WINDOWING = "42P20";
     /// `indeterminate_collation`
     COLLATION = "42P21";
+    /// `disk_full`
+    DISK_FULL = "53100";
     /// `out_of_memory`
     OUT_OF_MEMORY = "53200";
     /// `configuration_limit_exceeded`

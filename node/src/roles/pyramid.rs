@@ -102,6 +102,7 @@ impl OpenPyramid {
             access,
             storage: Options {
                 cache: settings.cache,
+                reserve: setup.settings.store.free_bytes_min,
                 open_file_count_max: Some(setup.files.database),
                 ..Options::default()
             },

@@ -78,6 +78,8 @@ pub(crate) enum Operation {
     ProveLatestRecord(LeafIndex),
     /// Calls [`pyralog_pyramid::Pyramid::archive_step`].
     Archive(Box<ArchiveRun>),
+    /// Makes the leader refuse commits for a moment.
+    ReportFullDisk,
 }
 
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]

@@ -17,6 +17,7 @@ use super::message::{LockRequest, LockResult, Operation, Output, Request, Respon
 use crate::archive::archiving_error;
 use crate::database::PARTITION;
 use crate::database::{Database, OpenError};
+use crate::disk::disk_full;
 use crate::locks::{LockError, LockOwner, LockScope, LockTable, LockTarget};
 use crate::sequences::{Sequences, next_unused_id};
 
@@ -151,7 +152,12 @@ impl LeaderService {
                 let anchored = self.cancelable(owner, database.anchor_requests().request());
                 anchored.await.ok_or_else(canceled)??;
             }
+            Operation::ReportFullDisk => database.disk_alarm().on_report(std::time::Instant::now()),
             Operation::Archive(mut run) => {
+                database
+                    .pyramid()
+                    .check_space_for_cleanup()
+                    .map_err(disk_full)?;
                 block_in_place(|| {
                     database
                         .pyramid()

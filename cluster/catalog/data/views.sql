@@ -1,5 +1,5 @@
 -- Views of the system catalogue. They have the columns of `relations.txt`, whose types they get;
--- those that a query leaves out are NULL. A view without a definition here has no rows.
+-- those that a query leaves out are NULL, or 0 if they are counters of statistics.
 
 CREATE VIEW pg_catalog.pg_roles AS
 SELECT oid, rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolreplication,
@@ -54,7 +54,8 @@ SELECT n.nspname AS schemaname, c.relname AS sequencename,
     pg_get_userbyid(c.relowner) AS sequenceowner, s.seqtypid::regtype AS data_type,
     s.seqstart AS start_value, s.seqmin AS min_value, s.seqmax AS max_value,
     s.seqincrement AS increment_by, s.seqcycle AS cycle, s.seqcache AS cache_size,
-    pg_sequence_last_value(c.oid) AS last_value
+    CASE WHEN has_sequence_privilege(c.oid, 'SELECT, USAGE') THEN pg_sequence_last_value(c.oid)
+    END AS last_value
 FROM pg_sequence s
     JOIN pg_class c ON c.oid = s.seqrelid
     LEFT JOIN pg_namespace n ON n.oid = c.relnamespace;
@@ -111,8 +112,27 @@ CREATE VIEW pg_catalog.pg_statio_user_indexes AS
 SELECT relid, indexrelid, schemaname, relname, indexrelname
 FROM pg_stat_all_indexes;
 
+CREATE VIEW pg_catalog.pg_statio_all_sequences AS
+SELECT c.oid AS relid, n.nspname AS schemaname, c.relname
+FROM pg_class c
+    JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind = 'S';
+
+CREATE VIEW pg_catalog.pg_statio_user_sequences AS
+SELECT relid, schemaname, relname
+FROM pg_statio_all_sequences;
+
+CREATE VIEW pg_catalog.pg_available_extensions AS
+SELECT extname AS name, extversion AS default_version, extversion AS installed_version
+FROM pg_extension;
+
+CREATE VIEW pg_catalog.pg_available_extension_versions AS
+SELECT extname AS name, extversion AS version, true AS installed, true AS superuser, false AS trusted,
+    extrelocatable AS relocatable, extname AS schema
+FROM pg_extension;
+
 CREATE VIEW pg_catalog.pg_stat_database AS
-SELECT oid AS datid, datname
+SELECT oid AS datid, datname, (SELECT count(*) FROM pg_stat_activity) AS numbackends
 FROM pg_database;
 
 CREATE VIEW information_schema.information_schema_catalog_name AS
@@ -243,7 +263,9 @@ FROM pg_class c
     JOIN pg_type t ON t.oid = a.atttypid
     JOIN pg_type e ON e.oid = t.typelem
     JOIN pg_namespace en ON en.oid = e.typnamespace
-WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'v') AND t.typlen = -1;
+WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'v') AND t.typlen = -1
+    AND (pg_has_role(c.relowner, 'USAGE')
+        OR has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, REFERENCES'));
 
 CREATE VIEW information_schema.column_udt_usage AS
 SELECT udt_catalog, udt_schema, udt_name, table_catalog, table_schema, table_name, column_name
@@ -259,7 +281,8 @@ FROM pg_attribute own
     JOIN pg_attribute used ON used.attrelid = dep.refobjid AND used.attnum = dep.refobjsubid
     JOIN pg_class c ON c.oid = own.attrelid
     JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE own.attgenerated <> '';
+WHERE own.attgenerated <> ''
+    AND pg_has_role(c.relowner, 'USAGE');
 
 CREATE VIEW information_schema.table_constraints AS
 SELECT current_database() AS constraint_catalog, cn.nspname AS constraint_schema,
@@ -277,6 +300,8 @@ FROM pg_constraint o
     JOIN pg_class c ON c.oid = o.conrelid
     JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_namespace cn ON cn.oid = o.connamespace
+WHERE (pg_has_role(c.relowner, 'USAGE')
+        OR has_table_privilege(c.oid, 'INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER'))
 UNION ALL
 SELECT current_database(), n.nspname,
     n.oid || '_' || c.oid || '_' || a.attnum || '_not_null', current_database(), n.nspname,
@@ -284,21 +309,26 @@ SELECT current_database(), n.nspname,
 FROM pg_class c
     JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_attribute a ON a.attrelid = c.oid
-WHERE a.attnotnull AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind = 'r';
+WHERE a.attnotnull AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind = 'r'
+    AND (pg_has_role(c.relowner, 'USAGE')
+        OR has_table_privilege(c.oid, 'INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER'));
 
 CREATE VIEW information_schema.check_constraints AS
 SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema,
     o.conname AS constraint_name, substr(pg_get_constraintdef(o.oid), 7) AS check_clause
 FROM pg_constraint o
     JOIN pg_namespace n ON n.oid = o.connamespace
+    JOIN pg_class c ON c.oid = o.conrelid
 WHERE o.contype = 'c'
+    AND pg_has_role(c.relowner, 'USAGE')
 UNION ALL
 SELECT current_database(), n.nspname,
     n.oid || '_' || c.oid || '_' || a.attnum || '_not_null', a.attname || ' IS NOT NULL'
 FROM pg_class c
     JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_attribute a ON a.attrelid = c.oid
-WHERE a.attnotnull AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind = 'r';
+WHERE a.attnotnull AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind = 'r'
+    AND pg_has_role(c.relowner, 'USAGE');
 
 CREATE VIEW information_schema.key_column_usage AS
 SELECT current_database() AS constraint_catalog, cn.nspname AS constraint_schema,
@@ -314,7 +344,9 @@ FROM pg_constraint o
     JOIN pg_namespace cn ON cn.oid = o.connamespace
     CROSS JOIN LATERAL unnest(o.conkey) WITH ORDINALITY AS k (number, position)
     JOIN pg_attribute a ON a.attrelid = o.conrelid AND a.attnum = k.number
-WHERE o.contype IN ('p', 'u', 'f');
+WHERE o.contype IN ('p', 'u', 'f')
+    AND (pg_has_role(c.relowner, 'USAGE')
+        OR has_table_privilege(c.oid, 'SELECT, INSERT, UPDATE, REFERENCES'));
 
 CREATE VIEW information_schema.constraint_column_usage AS
 SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS table_name,
@@ -328,7 +360,8 @@ FROM pg_constraint o
     JOIN pg_class c ON c.oid = used.relation
     JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_namespace cn ON cn.oid = o.connamespace
-    JOIN pg_attribute a ON a.attrelid = used.relation AND a.attnum = ANY (used.numbers);
+    JOIN pg_attribute a ON a.attrelid = used.relation AND a.attnum = ANY (used.numbers)
+WHERE pg_has_role(c.relowner, 'USAGE');
 
 CREATE VIEW information_schema.constraint_table_usage AS
 SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS table_name,
@@ -338,7 +371,8 @@ FROM pg_constraint o
     JOIN pg_class c ON c.oid = CASE o.contype WHEN 'f' THEN o.confrelid ELSE o.conrelid END
     JOIN pg_namespace n ON n.oid = c.relnamespace
     JOIN pg_namespace cn ON cn.oid = o.connamespace
-WHERE o.contype IN ('f', 'p', 'u');
+WHERE o.contype IN ('f', 'p', 'u')
+    AND pg_has_role(c.relowner, 'USAGE');
 
 CREATE VIEW information_schema.referential_constraints AS
 SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema,
@@ -351,9 +385,12 @@ SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema,
         WHEN 'r' THEN 'RESTRICT' ELSE 'NO ACTION' END AS delete_rule
 FROM pg_constraint o
     JOIN pg_namespace n ON n.oid = o.connamespace
+    JOIN pg_class c ON c.oid = o.conrelid
     LEFT JOIN pg_constraint p ON p.conindid = o.conindid AND p.contype IN ('p', 'u')
     LEFT JOIN pg_namespace pn ON pn.oid = p.connamespace
-WHERE o.contype = 'f';
+WHERE o.contype = 'f'
+    AND (pg_has_role(c.relowner, 'USAGE')
+        OR has_table_privilege(c.oid, 'INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER'));
 
 CREATE VIEW information_schema.views AS
 SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS table_name,
@@ -376,7 +413,8 @@ FROM pg_class v
     JOIN pg_rewrite r ON r.ev_class = v.oid
     JOIN pg_depend d ON d.objid = r.oid AND d.classid = 'pg_rewrite'::regclass AND d.deptype = 'n'
     JOIN pg_class c ON c.oid = d.refobjid AND c.oid <> v.oid
-    JOIN pg_namespace n ON n.oid = c.relnamespace;
+    JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE pg_has_role(c.relowner, 'USAGE');
 
 CREATE VIEW information_schema.sequences AS
 SELECT current_database() AS sequence_catalog, n.nspname AS sequence_schema,

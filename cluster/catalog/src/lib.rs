@@ -11,7 +11,8 @@
 //! | views, such as all of `information_schema` | `data/views.sql`, queries on the others |
 //! | roles, settings, time zones | the [`Session`](pyralog_sql::Session) |
 //!
-//! Relations about what this database lacks, such as `pg_trigger`, exist and have no rows.
+//! Relations about what this database lacks, such as `pg_trigger`, exist and have no rows. Reading
+//! any other relation without a source is an error.
 //!
 //! Invariants:
 //! - an object has the same id in all relations, and keeps it as long as it exists. Defaults of
@@ -20,7 +21,7 @@
 //!   that version of the catalogue. So their memory is proportional to the definitions.
 //!
 //! Differences from PostgreSQL 15:
-//! - sizes and statistics are NULL;
+//! - statistics are not collected, as with `track_counts = off`;
 //! - `pg_class`, `pg_type` and `pg_proc` have only what exists here. Relations of the system have no
 //!   indexes;
 //! - row types have the ids of their tables, and no arrays;
@@ -32,6 +33,7 @@ mod functions;
 mod index;
 mod layout;
 mod reference;
+mod size;
 mod system;
 mod tables;
 mod value;

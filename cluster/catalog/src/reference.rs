@@ -1,11 +1,12 @@
 //! Names of types, functions and system relations, and their ids.
 
-use pyralog_sql::Environment;
 use pyralog_sql::catalog::{ObjectId, ObjectName, Relation};
 use pyralog_sql::expression::{call_system_function, parse_object_name, quote_identifier};
+use pyralog_sql::{Environment, TypeModifier};
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::constant;
+use crate::definition::relation_name;
 use crate::functions::{Function, functions_named};
 use crate::layout::Layout;
 use crate::value::{Row, id, oid, text};
@@ -28,10 +29,14 @@ pub(crate) fn type_name(type_id: &Datum, environment: &Environment<'_>) -> Strin
 /// built-in functions.
 pub(crate) fn format_type(own: ObjectId, environment: &Environment<'_>) -> Option<String> {
     if let Some(known) = environment.catalog.find_type_by_id(own) {
-        return Some(known.to_string());
+        return Some(environment.catalog.type_text(
+            &known,
+            TypeModifier::NONE,
+            environment.search_path,
+        ));
     }
     if let Some(relation) = environment.catalog.relation(own) {
-        return Some(quote_identifier(relation.name()));
+        return Some(relation_name(relation, environment));
     }
     let layout = Layout::of("pg_type");
     let (name, element) = (layout.position("typname"), layout.position("typelem"));
@@ -63,48 +68,55 @@ pub(crate) fn name_of(
     let Some(own) = arguments.first().and_then(to_id) else {
         return Ok(Datum::Null);
     };
-    let name = match function {
-        _ if own.get() == 0 => None,
-        "regclassout" => Layout::find_id(own).map(|layout| match layout.schema {
-            "pg_catalog" => layout.name.to_owned(),
-            schema => format!("{schema}.{}", layout.name),
-        }),
-        "regtypeout" => format_type(own, environment),
-        "regnamespaceout" if own == ObjectId::SYSTEM_SCHEMA => Some("pg_catalog".to_owned()),
-        "regnamespaceout" if own == crate::tables::INFORMATION_SCHEMA => {
-            Some("information_schema".to_owned())
-        }
-        "regprocout" => Function::find(own).map(|found| {
-            let name = found.name();
-            // Without arguments, the name must mean this function only.
-            match functions_named(&name).len() {
-                1 => name,
-                _ => format!("pg_catalog.{name}"),
+    let name =
+        match function {
+            "regoperout" | "regoperatorout" if own.get() == 0 => Some("0".to_owned()),
+            _ if own.get() == 0 => None,
+            "regclassout" => Layout::find_id(own).map(|layout| match layout.schema {
+                "pg_catalog" => layout.name.to_owned(),
+                schema => format!("{schema}.{}", layout.name),
+            }),
+            "regtypeout" => format_type(own, environment),
+            "regnamespaceout" => environment
+                .find_system_rows("pg_namespace", 0, &id(own))?
+                .first()
+                .map(|row| quote_identifier(&row[1].to_string())),
+            "regprocout" => Function::find(own).map(|found| {
+                let name = found.name();
+                // Without arguments, the name must mean this function only.
+                match functions_named(&name).len() {
+                    1 => quote_identifier(&name),
+                    _ => format!("pg_catalog.{}", quote_identifier(&name)),
+                }
+            }),
+            "regprocedureout" => Function::find(own).map(|found| {
+                let types = found.argument_types(environment).join(",");
+                format!("{}({types})", quote_identifier(&found.name()))
+            }),
+            "regoperout" => operator(own).map(|row| {
+                match find_named("pg_operator", &row[1].to_string()).len() {
+                    1 => row[1].to_string(),
+                    _ => format!("pg_catalog.{}", row[1]),
+                }
+            }),
+            "regoperatorout" => operator(own).map(|row| {
+                let layout = Layout::of("pg_operator");
+                let operands = ["oprleft", "oprright"].map(|column| &row[layout.position(column)]);
+                let operands = operands.map(|operand| match to_id(operand) {
+                    Some(operand) if operand.get() == 0 => "NONE".to_owned(),
+                    _ => type_name(operand, environment),
+                });
+                format!("{}({})", row[1], operands.join(","))
+            }),
+            "regcollationout" => {
+                let rows = constant::rows("pg_collation");
+                rows.and_then(|rows| {
+                    let found = rows.find(0, &id(own)).first()?;
+                    Some(quote_identifier(&rows.rows()[*found][1].to_string()))
+                })
             }
-        }),
-        "regprocedureout" => Function::find(own).map(|found| {
-            let types = found.argument_types(environment).join(",");
-            format!("{}({types})", found.name())
-        }),
-        "regoperout" => operator(own).map(|row| row[1].to_string()),
-        "regoperatorout" => operator(own).map(|row| {
-            let layout = Layout::of("pg_operator");
-            let operands = ["oprleft", "oprright"].map(|column| &row[layout.position(column)]);
-            let operands = operands.map(|operand| match to_id(operand) {
-                Some(operand) if operand.get() == 0 => "NONE".to_owned(),
-                _ => type_name(operand, environment),
-            });
-            format!("{}({})", row[1], operands.join(","))
-        }),
-        "regcollationout" => {
-            let rows = constant::rows("pg_collation");
-            rows.and_then(|rows| {
-                let found = rows.find(0, &id(own)).first()?;
-                Some(quote_identifier(&rows.rows()[*found][1].to_string()))
-            })
-        }
-        _ => None,
-    };
+            _ => None,
+        };
     match name {
         Some(name) => Ok(text(&name)),
         None => call_system_function(function, arguments, environment),
@@ -125,23 +137,63 @@ pub(crate) fn find_object(
         return None;
     }
     let (found, state, what) = match kind {
-        "regproc" => {
-            let found = system_name(&name).map(|name| functions_named(&name));
-            let found = found.unwrap_or_default();
+        "regproc" | "regoper" => {
+            let (class, what) = match kind {
+                "regproc" => ("pg_proc", "function"),
+                _ => ("pg_operator", "operator"),
+            };
+            let found = find_named(class, &name);
             if found.len() > 1 && !is_lenient {
-                let message = format!("more than one function named \"{name}\"");
+                let message = format!("more than one {what} named \"{name}\"");
                 return Some(Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message)));
             }
             let only = (found.len() == 1).then(|| found[0]);
-            (only, SqlState::UNDEFINED_FUNCTION, "function")
+            (only, SqlState::UNDEFINED_FUNCTION, what)
         }
-        "regprocedure" => {
-            let found = find_procedure(&name, environment);
-            (found, SqlState::UNDEFINED_FUNCTION, "function")
+        "regprocedure" | "regoperator" => {
+            let (name, types) = match split_signature(&name, environment) {
+                Ok(parts) => parts,
+                Err(error) => return Some(Err(error)),
+            };
+            if kind == "regoperator" {
+                let left = Layout::of("pg_operator").position("oprleft");
+                let has_types = |own: &ObjectId| {
+                    operator(*own).is_some_and(|row| row[left..left + 2] == types[..])
+                };
+                (
+                    find_named("pg_operator", name).into_iter().find(has_types),
+                    SqlState::UNDEFINED_FUNCTION,
+                    "operator",
+                )
+            } else {
+                let types: Vec<_> = types
+                    .iter()
+                    .map(|own| type_name(own, environment))
+                    .collect();
+                let has_types = |own: &ObjectId| {
+                    Function::find(*own)
+                        .is_some_and(|found| found.argument_types(environment) == types)
+                };
+                (
+                    find_named("pg_proc", name).into_iter().find(has_types),
+                    SqlState::UNDEFINED_FUNCTION,
+                    "function",
+                )
+            }
         }
-        "regnamespace" if name == "information_schema" => {
-            let found = Some(crate::tables::INFORMATION_SCHEMA);
-            (found, SqlState::UNDEFINED_SCHEMA, "schema")
+        "regcollation" => (
+            find_named("pg_collation", &name).pop(),
+            SqlState::UNDEFINED_OBJECT,
+            "collation",
+        ),
+        "regnamespace" => {
+            let parsed = parse_object_name(&name).filter(|name| name.schema.is_none())?;
+            let found = environment.find_system_rows("pg_namespace", 1, &text(&parsed.name));
+            (
+                to_id(&found.ok()?.first()?[0]),
+                SqlState::UNDEFINED_SCHEMA,
+                "schema",
+            )
         }
         "regtype" => {
             let found = find_system_type(&name, environment)?;
@@ -166,23 +218,47 @@ fn system_name(name: &str) -> Option<String> {
     is_system.then(|| name.to_string())
 }
 
-/// Finds a function by `name(type, …)`.
-fn find_procedure(text: &str, environment: &Environment<'_>) -> Option<ObjectId> {
-    let (name, types) = text.trim_end().strip_suffix(')')?.split_once('(')?;
-    let types = types.split(',').map(str::trim);
-    let types = types.filter(|name| !name.is_empty()).map(|name| {
-        let argument = [crate::value::text(name)];
-        let found = find_system_type(name, environment).map(id);
-        let found = found.map(Ok);
-        let found =
-            found.unwrap_or_else(|| call_system_function("to_regtype", &argument, environment));
-        found.ok().map(|found| type_name(&found, environment))
+/// Returns the built-in objects of a relation that have a name.
+fn find_named(class: &str, name: &str) -> Vec<ObjectId> {
+    let Some((rows, name)) = constant::rows(class).zip(system_name(name)) else {
+        return Vec::new();
+    };
+    rows.find(1, &text(&name))
+        .iter()
+        .filter_map(|row| to_id(&rows.rows()[*row][0]))
+        .collect()
+}
+
+/// Splits `name(type, …)` into the name and the ids of the types.
+fn split_signature<'s>(
+    signature: &'s str,
+    environment: &Environment<'_>,
+) -> Result<(&'s str, Vec<Datum>), SqlError> {
+    let missing = |side| {
+        SqlError::new(
+            SqlState::INVALID_TEXT,
+            format!("expected a {side} parenthesis"),
+        )
+    };
+    let (name, rest) = signature.split_once('(').ok_or_else(|| missing("left"))?;
+    let list = rest
+        .trim_end()
+        .strip_suffix(')')
+        .ok_or_else(|| missing("right"))?;
+    let mut depth = 0;
+    let types = list.trim().split_terminator(|next| {
+        depth += i32::from(next == '(') - i32::from(next == ')');
+        next == ',' && depth == 0
     });
-    let types = types.collect::<Option<Vec<_>>>()?;
-    let mut functions = functions_named(&system_name(name)?).into_iter();
-    functions.find(|found| {
-        Function::find(*found).is_some_and(|found| found.argument_types(environment) == types)
-    })
+    let types = types.map(str::trim).map(|name| {
+        if name.eq_ignore_ascii_case("none") {
+            return Ok(oid(0));
+        }
+        environment
+            .system
+            .call("regtypein", &[text(name)], environment)
+    });
+    Ok((name, types.collect::<Result<_, _>>()?))
 }
 
 /// Finds a type that no expression has.
@@ -197,6 +273,12 @@ fn find_system_type(name: &str, environment: &Environment<'_>) -> Option<ObjectI
         .find_relation(&parsed, environment.search_path);
     if let Some(relation @ (Relation::Table(_) | Relation::View(_))) = table {
         return Some(relation.id());
+    }
+    if !matches!(
+        parsed.schema.as_deref(),
+        None | Some("pg_catalog" | "information_schema")
+    ) {
+        return None;
     }
     let types = constant::rows("pg_type")?;
     let column = Layout::of("pg_type").position("typname");

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use pyralog_sql::catalog::{ObjectId, Relation};
-use pyralog_sql::expression::call_system_function;
+use pyralog_sql::catalog::{ObjectId, ObjectName, Relation};
+use pyralog_sql::expression::{call_system_function, is_relation_visible};
 use pyralog_sql::{Environment, SystemCatalog, SystemRelation};
 use pyralog_types::{Datum, SqlError};
 
@@ -14,25 +14,17 @@ use crate::definition::{
 use crate::functions::Function;
 use crate::layout::{LAYOUTS, Layout};
 use crate::reference::{find_object, format_type, name_of, to_id};
+use crate::size::{relation_size, total_size};
 use crate::value::{array, text};
 use crate::{tables, views};
 
-/// Functions that return NULL: statistics and sizes are not collected, other objects do not exist
-/// here.
-const UNKNOWN: [&str; 14] = [
-    "pg_database_size",
-    "pg_get_functiondef",
+/// Functions about kinds of objects that cannot exist here. They return NULL, as for any unknown id.
+const WITHOUT_OBJECTS: [&str; 6] = [
     "pg_get_partition_constraintdef",
     "pg_get_partkeydef",
     "pg_get_statisticsobjdef",
     "pg_get_statisticsobjdef_columns",
     "pg_get_triggerdef",
-    "pg_indexes_size",
-    "pg_relation_size",
-    "pg_stat_get_numscans",
-    "pg_table_size",
-    "pg_tablespace_size",
-    "pg_total_relation_size",
     "shobj_description",
 ];
 
@@ -97,13 +89,16 @@ impl SystemCatalog for SystemTables {
                 }
                 _ => call_system_function(function, arguments, environment)?,
             },
-            "pg_table_is_visible" if id().is_some_and(is_system) => {
-                let layout = id().and_then(Layout::find_id);
-                Datum::Bool(layout.is_some_and(|layout| layout.schema == "pg_catalog"))
+            name if name.ends_with("_is_visible") => {
+                is_visible(name, &arguments[0], environment)?.map_or(Datum::Null, Datum::Bool)
             }
-            "pg_type_is_visible" => {
-                id().map_or(Datum::Null, |own| is_type_visible(own, environment))
+            "pg_relation_size" | "pg_table_size" | "pg_indexes_size" | "pg_total_relation_size" => {
+                relation_size(function, arguments, environment)?
             }
+            "pg_database_size" => total_size("database", &arguments[0], environment)?,
+            "pg_tablespace_size" => total_size("tablespace", &arguments[0], environment)?,
+            "pg_stat_get_numscans" => Datum::Int8(0),
+            "pg_get_functiondef" if known_function().is_none() => Datum::Null,
             "obj_description" => {
                 let class = arguments.get(1).map(ToString::to_string);
                 let found = id().map(|own| tables::comment(own, class.as_deref(), environment));
@@ -122,21 +117,10 @@ impl SystemCatalog for SystemTables {
             "pg_get_function_sqlbody" => {
                 known_function().map_or(Datum::Null, |function| function.body().clone())
             }
-            "pg_encoding_to_char" => text(match arguments.first() {
-                Some(Datum::Int4(6)) => "UTF8",
-                _ => "",
-            }),
             "pg_show_all_settings" => tables::settings(environment)?,
             "pg_available_extensions" => tables::available_extensions(environment),
             "pg_tablespace_location" => text(""),
             "pg_blocking_pids" => array(Vec::new()),
-            "pg_sequence_last_value" => {
-                let state = id().map(|sequence| environment.session.sequence_state(sequence));
-                match state.transpose()?.flatten() {
-                    Some((last, true)) => Datum::Int8(last),
-                    _ => Datum::Null,
-                }
-            }
             "pg_relation_is_updatable" => {
                 // As PostgreSQL counts them: bits for UPDATE, INSERT and DELETE.
                 let table = id().and_then(|own| environment.catalog.table(own));
@@ -145,7 +129,7 @@ impl SystemCatalog for SystemTables {
             "pg_column_is_updatable" => {
                 Datum::Bool(id().is_some_and(|own| environment.catalog.table(own).is_some()))
             }
-            name if UNKNOWN.contains(&name) => Datum::Null,
+            name if WITHOUT_OBJECTS.contains(&name) => Datum::Null,
             name if name.ends_with("out") && name.starts_with("reg") => {
                 name_of(name, arguments, environment)?
             }
@@ -160,20 +144,39 @@ impl SystemCatalog for SystemTables {
     }
 }
 
-fn is_system(id: ObjectId) -> bool {
-    id < ObjectId::FIRST_USER
-}
-
-/// Reports whether a type is found without its schema.
-fn is_type_visible(own: ObjectId, environment: &Environment<'_>) -> Datum {
-    let catalog = environment.catalog;
-    let schema = match catalog.user_type(own) {
-        Some(user_type) => Some(user_type.schema),
-        None => catalog.relation(own).map(Relation::schema),
+/// Reports whether an object is found without its schema; `None` if it does not exist.
+fn is_visible(
+    function: &str,
+    object: &Datum,
+    environment: &Environment<'_>,
+) -> Result<Option<bool>, SqlError> {
+    let (catalog, path) = (environment.catalog, environment.search_path);
+    let Some(id) = to_id(object) else {
+        return Ok(None);
     };
-    let Some(schema) = schema.and_then(|schema| catalog.schema(schema)) else {
-        return Datum::Bool(is_system(own));
+    let class = match function.trim_end_matches("_is_visible") {
+        "pg_table" => "pg_class",
+        "pg_function" => "pg_proc",
+        "pg_statistics_obj" => "pg_statistic_ext",
+        class => class,
     };
-    let path = environment.search_path.schemas();
-    Datum::Bool(path.contains(&schema.name))
+    let Some(row) = environment.find_system_rows(class, 0, object)?.pop() else {
+        return Ok(None);
+    };
+    Ok(Some(match class {
+        "pg_type" if catalog.relation(id).is_none() => match catalog.user_type(id) {
+            Some(own) => {
+                let name = ObjectName {
+                    schema: None,
+                    name: own.name.clone(),
+                };
+                catalog
+                    .find_type(&name, path)
+                    .is_some_and(|found| found.id == own.id)
+            }
+            None => to_id(&row[2]) == Some(ObjectId::SYSTEM_SCHEMA),
+        },
+        "pg_class" | "pg_type" => is_relation_visible(&row[1].to_string(), id, environment),
+        _ => true,
+    }))
 }

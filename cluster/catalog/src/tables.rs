@@ -33,6 +33,9 @@ use crate::constant;
 use crate::layout::Layout;
 use crate::value::{Row, array};
 
+/// Relations about objects and activities that cannot exist here, so that they have no rows.
+const EMPTY: &str = include_str!("../data/empty.txt");
+
 type Build = fn(&Environment<'_>) -> Result<Vec<Row>, SqlError>;
 
 /// Source of the rows of a relation that are not constant.
@@ -65,6 +68,7 @@ impl Source {
             "pg_rewrite" => Self::Catalog(types::rules),
             "pg_sequence" => Self::Catalog(types::sequences),
             "pg_settings" => Self::Session(server::settings),
+            "pg_shdepend" => Self::Catalog(role::dependencies),
             "pg_stat_activity" => Self::Session(server::clients),
             "pg_tablespace" => Self::Session(server::tablespaces),
             "pg_timezone_names" => Self::Session(server::time_zones),
@@ -128,7 +132,18 @@ pub(crate) fn relation(layout: &'static Layout) -> VirtualRelation {
             Source::Session(build) => {
                 parts.push(Arc::new(SystemRows::new(layout.id, build(environment)?)));
             }
-            Source::None => {}
+            Source::None => {
+                let mut empty = EMPTY
+                    .lines()
+                    .filter(|line| !line.starts_with('#'))
+                    .flat_map(str::split_whitespace);
+                if parts.is_empty() && !empty.any(|name| name == layout.name) {
+                    return Err(SqlError::unsupported(format!(
+                        "{}.{}",
+                        layout.schema, layout.name
+                    )));
+                }
+            }
         }
         Ok(parts)
     };

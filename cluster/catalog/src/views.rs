@@ -36,6 +36,10 @@ pub(crate) fn view(layout: &Layout) -> Option<View> {
         let (name, sql_type) = (column.name, column.sql_type());
         let value = if found.iter().any(|found| found == name) {
             format!("v.\"{name}\"")
+        } else if layout.name.starts_with("pg_stat")
+            && matches!(column.type_name, "int8" | "float8")
+        {
+            "0".to_owned()
         } else {
             "NULL".to_owned()
         };

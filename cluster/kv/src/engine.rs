@@ -387,6 +387,18 @@ impl Reader<'_> {
             .collect()
     }
 
+    /// Estimates the space that the rows within bounds take in files; 0 without an upper bound.
+    pub fn estimate_file_bytes<R: Rows>(&self, bounds: &KeyBounds) -> u64 {
+        let range =
+            rocksdb::Range::new(&bounds.start, bounds.end.as_ref().unwrap_or(&bounds.start));
+        let family = self.engine.family(R::FAMILY);
+        self.engine
+            .db
+            .get_approximate_sizes_cf(family, &[range])
+            .iter()
+            .sum()
+    }
+
     /// Returns a cursor at the first row within the bounds.
     pub fn scan<R: Rows>(&self, bounds: KeyBounds, kind: ScanKind) -> Cursor<'_> {
         let mut cursor = self.open_cursor(R::FAMILY, bounds, kind);

@@ -77,6 +77,12 @@ impl ScramVerifier {
         matches!(secret, ScramSecret::Verifier { stored_key, .. } if stored_key == self.stored_key)
     }
 
+    /// Reports whether the password is empty. A client chooses the number of iterations, so a verifier
+    /// with more than the default is not tested.
+    pub fn is_of_empty_password(&self) -> bool {
+        self.iterations <= SCRAM_ITERATIONS && self.matches("")
+    }
+
     /// Returns the verifier of a user who does not exist. No password matches it.
     pub(crate) fn of_unknown_user(user: &str, secret: &[u8; 32]) -> Self {
         let derive = |purpose: &str| {

@@ -207,6 +207,12 @@ impl PartitionSnapshot {
         }
     }
 
+    /// Estimates the space that the current rows or index entries with a prefix take in files.
+    pub fn estimate_file_bytes(&self, prefix: &[u8]) -> u64 {
+        self.reader()
+            .estimate_file_bytes::<Current>(&self.id.prefix_bounds(prefix))
+    }
+
     /// Reads the latest version of a row.
     pub fn get(&self, key: &[u8]) -> Result<Option<KeyedRow>, ReadError> {
         let value = read_row::<Current>(&self.reader(), self.partition_key(key))?;

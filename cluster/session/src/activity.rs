@@ -1,23 +1,59 @@
 //! Clients that are connected: `pg_stat_activity`, `pg_cancel_backend`, `pg_terminate_backend`.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use pyralog_pgwire::Interrupt;
 use pyralog_sql::ConnectedClient;
 use pyralog_sql::catalog::ObjectId;
 
-/// Clients of a database by their process ids.
-#[derive(Debug, Default)]
-pub(crate) struct Clients(Mutex<BTreeMap<i32, (ConnectedClient, Interrupt)>>);
+use crate::database::now;
+use crate::monitor::shown_text;
+use crate::transaction::Transaction;
 
-impl Clients {
-    fn entries(&self) -> MutexGuard<'_, BTreeMap<i32, (ConnectedClient, Interrupt)>> {
+/// Row of `pg_stat_activity`, which its session updates and others read.
+#[derive(Clone, Debug)]
+pub(crate) struct Activity(Arc<Mutex<ConnectedClient>>);
+
+impl Activity {
+    pub(crate) fn new(client: ConnectedClient) -> Self {
+        Self(Arc::new(Mutex::new(client)))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, ConnectedClient> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn add(&self, client: ConnectedClient, interrupt: Interrupt) {
-        let process_id = client.process_id;
+    pub(crate) fn on_statement(&self, text: &Arc<str>) {
+        let (mut client, now) = (self.lock(), now().0);
+        (client.state, client.state_changed_at) = ("active", now);
+        (client.query, client.query_started_at) = (Arc::clone(text), Some(now));
+        client.transaction_started_at.get_or_insert(now);
+    }
+
+    pub(crate) fn on_idle(&self, transaction: Option<&Transaction>) {
+        let mut client = self.lock();
+        client.state = match transaction {
+            None => "idle",
+            Some(open) if open.is_failed => "idle in transaction (aborted)",
+            Some(_) => "idle in transaction",
+        };
+        client.state_changed_at = now().0;
+        client.transaction_started_at = transaction.map(|open| open.time);
+    }
+}
+
+/// Clients of a database by their process ids.
+#[derive(Debug, Default)]
+pub(crate) struct Clients(Mutex<BTreeMap<i32, (Activity, Interrupt)>>);
+
+impl Clients {
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<i32, (Activity, Interrupt)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn add(&self, client: Activity, interrupt: Interrupt) {
+        let process_id = client.lock().process_id;
         self.entries().insert(process_id, (client, interrupt));
     }
 
@@ -27,7 +63,16 @@ impl Clients {
 
     pub(crate) fn list(&self) -> Vec<ConnectedClient> {
         let entries = self.entries();
-        entries.values().map(|(client, _)| client.clone()).collect()
+        entries
+            .values()
+            .map(|(client, _)| {
+                let client = client.lock().clone();
+                ConnectedClient {
+                    query: shown_text(&client.query).into(),
+                    ..client
+                }
+            })
+            .collect()
     }
 
     /// Returns the number of clients.
@@ -38,13 +83,17 @@ impl Clients {
     /// Returns the role of a client.
     pub(crate) fn find_role(&self, process_id: i32) -> Option<ObjectId> {
         let entries = self.entries();
-        entries.get(&process_id).map(|(client, _)| client.role)
+        entries
+            .get(&process_id)
+            .map(|(client, _)| client.lock().role)
     }
 
     /// Returns the number of clients of a role.
     pub(crate) fn count(&self, role: ObjectId) -> usize {
         let entries = self.entries();
-        let own = entries.values().filter(|(client, _)| client.role == role);
+        let own = entries
+            .values()
+            .filter(|(client, _)| client.lock().role == role);
         own.count()
     }
 

@@ -230,6 +230,20 @@ impl pyralog_sql::Session for Context<'_> {
         Ok(verifier.map_err(read_error)?.to_string())
     }
 
+    fn is_empty_password(&self, password: &str) -> bool {
+        password.is_empty()
+            || password
+                .parse::<ScramVerifier>()
+                .is_ok_and(|verifier| verifier.is_of_empty_password())
+    }
+
+    fn check_setting_privilege(&self, name: &str) -> Result<(), SqlError> {
+        self.settings
+            .borrow()
+            .current
+            .check_privilege(name, self.catalog)
+    }
+
     fn check_setting(&self, name: &str, values: &[String]) -> Result<String, SqlError> {
         let settings = self.settings.borrow();
         settings.current.check(name, values, self.catalog)
@@ -248,11 +262,18 @@ impl pyralog_sql::Session for Context<'_> {
     }
 
     fn clients(&self) -> Vec<ConnectedClient> {
-        let mut clients = self.client.database.clients().list();
-        for client in &mut clients {
-            client.is_own = client.process_id == self.client.process_id;
-        }
-        clients
+        self.client.database.clients().list()
+    }
+
+    fn estimate_file_bytes(&self, prefix: &[u8]) -> u64 {
+        // The rows of a shared database are not in the partition.
+        let rows = self
+            .client
+            .database
+            .partition_snapshot()
+            .ok()
+            .filter(|_| !self.catalog.is_shared);
+        rows.map_or(0, |rows| rows.estimate_file_bytes(prefix))
     }
 
     fn set_setting(

@@ -367,7 +367,7 @@ pub(crate) fn excerpt(sql: &str) -> Arc<str> {
 
 /// Returns the text of a statement, unless it may contain a password: those of
 /// `CREATE ROLE … PASSWORD` and the like follow these words, and no comment or quote can hide them.
-fn shown_text(text: &str) -> &str {
+pub(crate) fn shown_text(text: &str) -> &str {
     let contains = |expected: &[&str]| {
         let mut words = text.split(|next: char| !next.is_ascii_alphanumeric() && next != '_');
         words.any(|word| {

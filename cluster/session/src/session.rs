@@ -23,6 +23,7 @@ use pyralog_types::{Datum, TimeZone};
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
+use crate::activity::Activity;
 use crate::context::{Client, Context, SequenceValues};
 use crate::control::DeclaredCursor;
 use crate::cursor::ClientCursor;
@@ -46,6 +47,7 @@ pub struct ClientSession {
     /// Settings that were last reported to the client. While this reference exists, each write to
     /// the current settings changes their pointer.
     reported_settings: Option<Arc<Settings>>,
+    activity: Activity,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) statements: BTreeMap<Name, Statement>,
     pub(crate) cursors: BTreeMap<Name, DeclaredCursor>,
@@ -106,9 +108,14 @@ impl ClientSession {
                 .into_owned(),
             address: login.address,
             connected_at: now().0,
-            is_own: false,
+            state: "idle",
+            state_changed_at: now().0,
+            query: Arc::default(),
+            query_started_at: None,
+            transaction_started_at: None,
         };
-        database.clients().add(connected, interrupt.clone());
+        let activity = Activity::new(connected);
+        database.clients().add(activity.clone(), interrupt.clone());
         Ok(Self {
             client: Client {
                 leader: Arc::new(LeaderClient::new(database.clone(), interrupt.clone())),
@@ -120,6 +127,7 @@ impl ClientSession {
             },
             settings,
             reported_settings: None,
+            activity,
             transaction: None,
             statements: BTreeMap::new(),
             cursors: BTreeMap::new(),
@@ -342,6 +350,7 @@ impl pyralog_pgwire::Session for ClientSession {
         parameters: Vec<Datum>,
     ) -> Result<Execution<ClientCursor>, SqlError> {
         let start = Instant::now();
+        self.activity.on_statement(&statement.0.text);
         let running = self.start_statement(&statement.0);
         self.running = Some(Arc::clone(&running));
         let executed = self.execute_statement(statement, parameters).await;
@@ -398,6 +407,7 @@ impl pyralog_pgwire::Session for ClientSession {
         if let Some(snapshot) = snapshot {
             snapshot.rows.release_external();
         }
+        self.activity.on_idle(self.transaction.as_ref());
         committed
     }
 
@@ -410,6 +420,7 @@ impl pyralog_pgwire::Session for ClientSession {
             Some(transaction) if transaction.is_block => transaction.fail(),
             _ => self.roll_back(),
         }
+        self.activity.on_idle(self.transaction.as_ref());
         self.client.leader.wait_for_release().await;
     }
 
@@ -429,6 +440,10 @@ impl pyralog_pgwire::Session for ClientSession {
         let (reported, current) = (self.reported_settings.as_ref(), &self.settings.current);
         let has_changed = !reported.is_some_and(|reported| Arc::ptr_eq(reported, current));
         if has_changed {
+            self.activity.lock().application = current
+                .get("application_name")
+                .unwrap_or_default()
+                .into_owned();
             self.reported_settings = Some(Arc::clone(current));
         }
         has_changed

@@ -379,6 +379,12 @@ impl Settings {
     }
 
     fn set(&mut self, name: &str, value: Option<&str>, catalog: &Catalog) -> Result<(), SqlError> {
+        self.check_privilege(name, catalog)?;
+        self.apply(name, value, catalog)
+    }
+
+    /// Checks that the current role may change a setting.
+    pub(crate) fn check_privilege(&self, name: &str, catalog: &Catalog) -> Result<(), SqlError> {
         match Definition::find(&name.to_ascii_lowercase()).map(|found| found.permission) {
             Some(Permission::Superuser) if !catalog.is_superuser(self.current_role().id) => {
                 let message = format!("permission denied to set parameter \"{name}\"");
@@ -388,7 +394,7 @@ impl Settings {
                 let message = format!("parameter \"{name}\" cannot be changed");
                 Err(SqlError::new(SqlState::RUNTIME_PARAMETER, message))
             }
-            _ => self.apply(name, value, catalog),
+            _ => Ok(()),
         }
     }
 

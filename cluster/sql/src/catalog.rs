@@ -39,6 +39,7 @@ pub use self::keys::{index_entry_key, index_prefix, row_key, row_prefix};
 pub use self::name::{Name, NameError, ObjectId};
 pub use self::relation::{Relation, Sequence, SqlSchema, UserType, View};
 pub use self::role::{Membership, PasswordVerifier, Role, RoleAttribute, RoleAttributes};
+pub(crate) use self::search_path::SYSTEM_SCHEMAS;
 pub use self::search_path::{ObjectName, SearchPath};
 use self::system::SystemCache;
 pub use self::system::SystemRows;

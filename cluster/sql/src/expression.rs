@@ -32,7 +32,9 @@ use pyralog_types::Datum;
 
 pub use self::evaluate::Evaluator;
 pub use self::functions::quote_identifier;
-pub use self::system::{call_system_function, parse_object_name, split_identifiers};
+pub use self::system::{
+    call_system_function, is_relation_visible, parse_object_name, split_identifiers,
+};
 pub(crate) use self::{
     bind::{
         Aggregate, ExpressionBinder, Pending, SetCall, WindowCall, WindowFunction, check_collation,

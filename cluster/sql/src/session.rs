@@ -9,7 +9,7 @@ use std::sync::Arc;
 use pyralog_types::storage::{History, Storage};
 use pyralog_types::{Datum, SqlError, SqlState, TimeZone, Timestamp};
 
-use crate::catalog::{Catalog, Name, ObjectId, SearchPath, SystemRows, View};
+use crate::catalog::{Catalog, Name, ObjectId, SYSTEM_SCHEMAS, SearchPath, SystemRows, View};
 use crate::sql_type::SqlType;
 
 /// Clock, randomness, settings and sequences of a client's session.
@@ -52,6 +52,16 @@ pub trait Session {
         Err(SqlError::unsupported("PASSWORD"))
     }
 
+    /// Reports whether a text is the empty password, or its stored form.
+    fn is_empty_password(&self, password: &str) -> bool {
+        password.is_empty()
+    }
+
+    /// Checks that the current role may change a setting.
+    fn check_setting_privilege(&self, _name: &str) -> Result<(), SqlError> {
+        Ok(())
+    }
+
     /// Returns the value of a setting as text, if it accepts these values.
     fn check_setting(&self, name: &str, _values: &[String]) -> Result<String, SqlError> {
         Err(unknown_setting(name))
@@ -76,6 +86,11 @@ pub trait Session {
     /// Returns the clients that are connected to the database.
     fn clients(&self) -> Vec<ConnectedClient> {
         Vec::new()
+    }
+
+    /// Estimates the space that the keys with a prefix take in files; 0 if it is unknown.
+    fn estimate_file_bytes(&self, _prefix: &[u8]) -> u64 {
+        0
     }
 
     /// Changes or resets a setting, and returns its new value: `set_config`.
@@ -176,14 +191,22 @@ pub struct ConnectedClient {
     pub process_id: i32,
     /// Role.
     pub role: ObjectId,
-    /// Name that the client gave itself when it connected.
+    /// Name that the client gave itself.
     pub application: String,
     /// Address of the client.
     pub address: SocketAddr,
     /// Time of the connection.
     pub connected_at: Timestamp,
-    /// Whether this is the client that asks.
-    pub is_own: bool,
+    /// State, such as `active` or `idle in transaction`.
+    pub state: &'static str,
+    /// Time at which the state began.
+    pub state_changed_at: Timestamp,
+    /// Start of the text of the latest statement.
+    pub query: Arc<str>,
+    /// Time at which that statement began.
+    pub query_started_at: Option<Timestamp>,
+    /// Time at which the open transaction began.
+    pub transaction_started_at: Option<Timestamp>,
 }
 
 /// Returns the error for a setting that does not exist.
@@ -273,6 +296,53 @@ pub struct Environment<'a> {
 }
 
 impl<'a> Environment<'a> {
+    /// Finds a system relation with its schema, unless another relation comes first in the search path.
+    pub(crate) fn find_system_relation(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+    ) -> Option<(&'static str, SystemRelation)> {
+        let (own, relation) = SYSTEM_SCHEMAS
+            .into_iter()
+            .filter(|own| schema.is_none_or(|schema| schema == *own))
+            .find_map(|own| Some((own, self.system.relation(own, name)?)))?;
+        if schema.is_some() {
+            return Some((own, relation));
+        }
+        let has_name = |schema: &str| {
+            self.catalog
+                .find_schema(schema)
+                .is_some_and(|schema| self.catalog.relation_id_in(schema.id, name).is_some())
+        };
+        let first = self
+            .search_path
+            .lookup_order()
+            .find(|schema| *schema == own || has_name(schema))?;
+        (first == own).then_some((own, relation))
+    }
+
+    /// Returns the rows of a relation of `pg_catalog` that have a value in a column.
+    pub fn find_system_rows(
+        &self,
+        relation: &str,
+        column: usize,
+        value: &Datum,
+    ) -> Result<Vec<Vec<Datum>>, SqlError> {
+        let Some(SystemRelation::Rows(relation)) = self.system.relation("pg_catalog", relation)
+        else {
+            return Err(SqlError::unsupported(format!("reading {relation} here")));
+        };
+        let parts = (relation.rows)(self)?;
+        Ok(parts
+            .iter()
+            .flat_map(|part| {
+                part.find(column, value)
+                    .iter()
+                    .map(|row| part.rows()[*row].clone())
+            })
+            .collect())
+    }
+
     /// Returns the earlier versions of the rows.
     pub(crate) fn history(&self) -> Result<&'a dyn History, SqlError> {
         let history = self.storage.history();

@@ -1,9 +1,12 @@
 //! `pg_authid` and other relations about roles, and privileges in the form of `aclitem`.
 
+use std::collections::BTreeSet;
+
 use pyralog_sql::Environment;
-use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
+use pyralog_sql::catalog::{Catalog, ObjectClass, ObjectId, Role, RoleAttribute};
 use pyralog_types::{Datum, SqlError};
 
+use crate::layout::Layout;
 use crate::value::{Row, Template, array, id, name, oid, text};
 
 /// Returns the privileges on an object; NULL for those of a new one.
@@ -91,4 +94,43 @@ pub(super) fn settings(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErr
         template.row([id(role.id), array(settings.collect())])
     });
     Ok(rows.collect())
+}
+
+/// Returns the rows of `pg_shdepend`: roles that own an object or appear in its privileges.
+pub(super) fn dependencies(environment: &Environment<'_>) -> Result<Vec<Row>, SqlError> {
+    let columns = ["dbid", "classid", "objid", "refobjid", "deptype"];
+    let defaults = [
+        ("objsubid", Datum::Int4(0)),
+        ("refclassid", id(Layout::of("pg_authid").id)),
+    ];
+    let template = Template::new("pg_shdepend", columns, &defaults);
+    let shown = ObjectId::SHOWN_DATABASE;
+    let mut rows = Vec::new();
+    for (object, access) in environment.catalog.accesses() {
+        let (database, class, object) = match environment.catalog.object_class(object) {
+            Some(ObjectClass::Database) => (ObjectId::new(0), "pg_database", shown),
+            Some(ObjectClass::Schema) => (shown, "pg_namespace", object),
+            Some(ObjectClass::Type) => (shown, "pg_type", object),
+            _ => (shown, "pg_class", object),
+        };
+        let roles: BTreeSet<_> = access
+            .grants
+            .iter()
+            .flatten()
+            .flat_map(|grant| grant.grantee.into_iter().chain([grant.grantor]))
+            .chain([access.owner])
+            .collect();
+        // Predefined roles cannot be dropped, so nothing depends on them.
+        rows.extend(roles.range(ObjectId::FIRST_USER..).map(|role| {
+            let kind = text(if *role == access.owner { "o" } else { "a" });
+            template.row([
+                id(database),
+                id(Layout::of(class).id),
+                id(object),
+                id(*role),
+                kind,
+            ])
+        }));
+    }
+    Ok(rows)
 }

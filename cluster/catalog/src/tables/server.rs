@@ -121,6 +121,7 @@ pub(super) fn clients(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErro
         "query_start",
         "state_change",
         "state",
+        "query",
     ];
     let defaults = [
         ("datid", oid(DATABASE)),
@@ -130,11 +131,9 @@ pub(super) fn clients(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErro
     let template = Template::new("pg_stat_activity", columns, &defaults);
     let (session, catalog) = (environment.session, environment.catalog);
     let rows = session.clients().into_iter().map(|client| {
-        // Only those with the privileges of its role may know where a client is.
+        // Only those with the privileges of its role may know where a client is and what it does.
         let is_known = catalog.has_privileges_of(session.role(), client.role);
         let known = |value: Datum| if is_known { value } else { Datum::Null };
-        // The statements of other sessions are not recorded.
-        let own = |value: Datum| if client.is_own { value } else { Datum::Null };
         template.row([
             Datum::Int4(client.process_id),
             id(client.role),
@@ -143,10 +142,23 @@ pub(super) fn clients(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErro
             known(text(&client.address.ip().to_string())),
             known(Datum::Int4(client.address.port().into())),
             known(Datum::Timestamptz(client.connected_at)),
-            own(Datum::Timestamptz(session.transaction_time())),
-            own(Datum::Timestamptz(session.statement_time())),
-            own(Datum::Timestamptz(session.statement_time())),
-            own(text("active")),
+            known(
+                client
+                    .transaction_started_at
+                    .map_or(Datum::Null, Datum::Timestamptz),
+            ),
+            known(
+                client
+                    .query_started_at
+                    .map_or(Datum::Null, Datum::Timestamptz),
+            ),
+            known(Datum::Timestamptz(client.state_changed_at)),
+            known(text(client.state)),
+            if is_known {
+                text(&client.query.replace('\0', ""))
+            } else {
+                text("<insufficient privilege>")
+            },
         ])
     });
     Ok(rows.collect())

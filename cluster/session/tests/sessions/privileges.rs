@@ -1,6 +1,6 @@
-//! Roles and privileges as in `PostgreSQL` 15.
+//! Roles, privileges, settings and the system catalogue as in `PostgreSQL` 15.
 //!
-//! Each line of `testdata/privileges.txt` has a statement and, after a tab, the answer of
+//! Each line of a script in `testdata` has a statement and, after a tab, the answer of
 //! `PostgreSQL`: the rows, or the SQLSTATE with the message. To add a statement, add a line without
 //! an answer. Then run `make oracle`, or only this recorder:
 //!
@@ -31,8 +31,8 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ),
 ];
 
-fn path() -> PathBuf {
-    PathBuf::from("testdata/privileges.txt")
+fn path(script: &str) -> PathBuf {
+    PathBuf::from(format!("testdata/{script}.txt"))
 }
 
 /// Runs a statement, and returns its rows or its error in one line.
@@ -51,9 +51,23 @@ async fn ask(client: &Client, sql: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn privileges_are_those_of_postgresql() {
-    let text = std::fs::read_to_string(path()).unwrap();
+    replay("privileges").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_are_those_of_postgresql() {
+    replay("settings").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn catalogue_functions_are_those_of_postgresql() {
+    replay("catalog").await;
+}
+
+async fn replay(script: &str) {
+    let text = std::fs::read_to_string(path(script)).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path()).await;
+    let server = Server::start(dir.path(script)).await;
     let client = server.connect().await;
     let mut differences = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty()) {
@@ -77,18 +91,27 @@ async fn privileges_are_those_of_postgresql() {
 #[tokio::test]
 #[ignore = "asks a PostgreSQL server"]
 async fn record_privileges() {
+    for script in ["privileges", "settings", "catalog"] {
+        record(script).await;
+    }
+}
+
+async fn record(script: &str) {
     let mut config = Config::new();
     config.host(std::env::var("PGHOST").unwrap());
     config.user(std::env::var("PGUSER").unwrap());
     let (server, connection) = config.connect(NoTls).await.unwrap();
     tokio::spawn(connection);
-    for sql in ["drop database if exists pyralog", "create database pyralog"] {
+    for sql in [
+        "drop database if exists pyralog with (force)",
+        "create database pyralog",
+    ] {
         server.batch_execute(sql).await.unwrap();
     }
     let (client, connection) = config.dbname("pyralog").connect(NoTls).await.unwrap();
     tokio::spawn(connection);
     let mut content = String::new();
-    for line in std::fs::read_to_string(path()).unwrap().lines() {
+    for line in std::fs::read_to_string(path(script)).unwrap().lines() {
         if line.is_empty() || line.starts_with('#') {
             writeln!(content, "{line}").unwrap();
             continue;
@@ -97,5 +120,5 @@ async fn record_privileges() {
         let answer = ask(&client, sql).await;
         writeln!(content, "{sql}\t{answer}").unwrap();
     }
-    std::fs::write(path(), content).unwrap();
+    std::fs::write(path(script), content).unwrap();
 }

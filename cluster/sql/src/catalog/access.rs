@@ -301,7 +301,7 @@ impl Catalog {
     }
 
     /// Returns all objects that do not belong to `postgres` or have privileges of their own.
-    pub(crate) fn accesses(&self) -> impl Iterator<Item = (ObjectId, &Access)> {
+    pub fn accesses(&self) -> impl Iterator<Item = (ObjectId, &Access)> {
         self.access.iter().map(|(id, access)| (*id, access))
     }
 

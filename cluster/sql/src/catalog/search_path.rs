@@ -7,6 +7,11 @@ use super::Catalog;
 use super::name::{Name, ObjectId};
 use super::relation::{Relation, SqlSchema, UserType};
 
+/// Schemas of the system catalogue. They exist although no [`Catalog`] has them.
+pub(crate) const SYSTEM_SCHEMAS: [&str; 2] = ["pg_catalog", "information_schema"];
+/// Schema of the temporary objects.
+const TEMPORARY_SCHEMA: &str = "pg_temp";
+
 /// Schemas in which names without a schema are looked up, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchPath {
@@ -49,6 +54,20 @@ impl SearchPath {
         self.has_temporary
     }
 
+    fn contains(&self, schema: &str) -> bool {
+        self.schemas.iter().any(|name| **name == *schema)
+    }
+
+    /// Returns the schemas with the implicit ones, which come first unless the path places them.
+    pub(crate) fn lookup_order(&self) -> impl Iterator<Item = &str> {
+        self.has_temporary
+            .then_some(TEMPORARY_SCHEMA)
+            .into_iter()
+            .chain(["pg_catalog"])
+            .filter(|implicit| !self.contains(implicit))
+            .chain(self.schemas.iter().map(|name| &**name))
+    }
+
     /// Returns the schemas.
     pub fn schemas(&self) -> &[Name] {
         &self.schemas
@@ -77,7 +96,8 @@ impl Catalog {
         schema: Option<&'path Name>,
         path: &'path SearchPath,
     ) -> impl Iterator<Item = &'a SqlSchema> + use<'a, 'path> {
-        let has_temporary = schema.is_none() && path.has_temporary;
+        let has_temporary =
+            schema.is_none() && path.has_temporary && !path.contains(TEMPORARY_SCHEMA);
         let first = has_temporary.then_some(ObjectId::TEMPORARY_SCHEMA);
         let first = first.and_then(|id| self.schema(id));
         let path = schema.map_or(path.schemas(), std::slice::from_ref);
@@ -103,10 +123,26 @@ impl Catalog {
             .find_map(|schema| self.type_in(schema.id, &name.name))
     }
 
-    /// Returns the schema in which `CREATE` puts an object without a schema: the first one of
-    /// the path that exists.
-    pub fn creation_schema(&self, path: &SearchPath) -> Option<&SqlSchema> {
-        let mut names = path.schemas().iter();
-        names.find_map(|name| self.find_schema(name))
+    /// Returns the schemas of a path that exist, each once: `current_schemas`. Without the implicit
+    /// ones, the first is that in which `CREATE` puts an object.
+    pub(crate) fn current_schemas<'p>(
+        &self,
+        path: &'p SearchPath,
+        has_implicit: bool,
+    ) -> Vec<&'p str> {
+        let mut found = Vec::new();
+        for name in path
+            .lookup_order()
+            .filter(|name| has_implicit || path.contains(name))
+        {
+            // The temporary schema is created on demand.
+            let is_target = name == TEMPORARY_SCHEMA && !has_implicit && found.is_empty();
+            let exists =
+                is_target || SYSTEM_SCHEMAS.contains(&name) || self.find_schema(name).is_some();
+            if exists && !found.contains(&name) {
+                found.push(name);
+            }
+        }
+        found
     }
 }

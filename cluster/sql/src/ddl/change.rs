@@ -330,33 +330,22 @@ impl<'a> Change<'a> {
             .try_for_each(|column| self.set_comment(id, column, None))
     }
 
-    /// Reports whether `pg_temp` is the first schema of the search path that exists. It need not exist
-    /// yet.
-    fn creates_temporary(&self) -> bool {
-        let mut names = self.base.search_path.schemas().iter();
-        let first = names
-            .find(|name| **name == Name::temporary() || self.catalog.find_schema(name).is_some());
-        first == Some(&Name::temporary())
-    }
-
     /// Returns the schema in which `CREATE` puts an object.
     pub(super) fn target_schema(&mut self, name: &ObjectName) -> Result<ObjectId, SqlError> {
-        let found = match &name.schema {
-            Some(schema) if *schema == Name::temporary() => return self.temporary_schema(),
-            Some(schema) if **schema == *"pg_catalog" || **schema == *"information_schema" => {
-                let message = format!("permission denied for schema {schema}");
-                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-            }
-            Some(schema) => self.find_schema(schema)?,
-            None if self.creates_temporary() => return self.temporary_schema(),
-            None => self
-                .catalog
-                .creation_schema(self.base.search_path)
-                .ok_or_else(|| {
-                    let message = "no schema has been selected to create in";
-                    SqlError::new(SqlState::UNDEFINED_SCHEMA, message)
-                })?,
+        let schemas = self.catalog.current_schemas(self.base.search_path, false);
+        let first = schemas.first().and_then(|first| Name::new(first).ok());
+        let Some(schema) = name.schema.clone().or(first) else {
+            let message = "no schema has been selected to create in";
+            return Err(SqlError::new(SqlState::UNDEFINED_SCHEMA, message));
         };
+        if schema == Name::temporary() {
+            return self.temporary_schema();
+        }
+        if crate::catalog::SYSTEM_SCHEMAS.contains(&&*schema) {
+            let message = format!("permission denied for schema {schema}");
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        let found = self.find_schema(&schema)?;
         self.check_create(found.id)?;
         Ok(found.id)
     }

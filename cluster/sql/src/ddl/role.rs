@@ -202,7 +202,12 @@ impl Change<'_> {
                     })?;
                 }
                 RoleOption::Password(None) => role.password = None,
-                RoleOption::Password(Some(password)) if password.0.is_empty() => {
+                RoleOption::Password(Some(password))
+                    if self
+                        .base_environment()
+                        .session
+                        .is_empty_password(&password.0) =>
+                {
                     self.notice("empty string is not a valid password, clearing password");
                     role.password = None;
                 }
@@ -279,13 +284,16 @@ impl Change<'_> {
                 if !is_own && !self.can_create_roles() {
                     return Err(forbidden("permission denied"));
                 }
+                let session = self.base_environment().session;
                 match (name, values) {
-                    (None, _) => role.settings.clear(),
+                    (None, _) => role
+                        .settings
+                        .retain(|name, _| session.check_setting_privilege(name).is_err()),
                     (Some(name), None) => {
+                        session.check_setting_privilege(name)?;
                         role.settings.remove(name);
                     }
                     (Some(name), Some(values)) => {
-                        let session = self.base_environment().session;
                         let value = session.check_setting(name, values)?;
                         role.settings.insert(name.clone(), value);
                     }

@@ -27,61 +27,38 @@ pub(super) fn has_privilege(
         Some(environment.session.role())
     };
     let arguments = &arguments[usize::from(has_role)..];
-    let wanted = parse_privileges(&argument_text(arguments, object_count))?;
+    let list = argument_text(arguments, object_count);
     let catalog = environment.catalog;
-    let name = argument_text(arguments, 0);
-    let id = argument_id(arguments, 0);
-    let object = match (kind, id) {
-        ("function" | "language" | "type" | "foreign_data_wrapper", _) => {
-            return Ok(Datum::Bool(true));
-        }
-        ("database", Some(ObjectId::SHOWN_DATABASE)) => Some(ObjectId::DATABASE),
-        ("table" | "any_column" | "column" | "sequence" | "schema" | "database", Some(id)) => {
-            Some(id)
-        }
-        ("table" | "any_column" | "column" | "sequence", None) => {
-            Some(find_relation_id(&name, environment)?)
-        }
-        ("schema", None) if name == "pg_catalog" || name == "information_schema" => {
-            Some(ObjectId::SYSTEM_SCHEMA)
-        }
-        ("schema", None) => {
-            let found = catalog.find_schema(&name).map(|schema| schema.id);
-            Some(found.ok_or_else(|| {
-                let message = format!("schema \"{name}\" does not exist");
-                SqlError::new(SqlState::UNDEFINED_SCHEMA, message)
-            })?)
-        }
-        ("database", None) if name == environment.session.database_name() => {
-            Some(ObjectId::DATABASE)
-        }
-        ("database", None) => {
-            let message = format!("database \"{name}\" does not exist");
-            return Err(SqlError::new(SqlState::UNDEFINED_DATABASE, message));
-        }
-        // Tablespaces, servers and parameters need a superuser.
-        _ => None,
-    };
     let is_superuser = role.is_some_and(|role| catalog.is_superuser(role));
+    if kind == "parameter" {
+        return Err(SqlError::unsupported(format!("function {function}")));
+    }
+    let object = find_object(kind, arguments, environment)?;
+    let (possible, of_everybody) = privileges_of_kind(kind);
+    let wanted = parse_privileges(&list, possible)?;
     let Some(object) = object else {
-        return Ok(Datum::Bool(is_superuser));
+        return Ok(Datum::Null);
     };
-    let rights = match catalog.object_class(object) {
-        Some(_) => match role {
-            Some(role) => catalog.rights(role, object),
-            None => Catalog::sum_rights(&[], ObjectId::new(0), &catalog.grants(object)),
+    let is_defined = match (kind, catalog.object_class(object)) {
+        ("type", class) => class == Some(ObjectClass::Type),
+        ("function" | "language" | "tablespace", _) | (_, None) => false,
+        _ => true,
+    };
+    let rights = match role {
+        Some(role) if is_defined => catalog.rights(role, object),
+        None if is_defined => Catalog::sum_rights(&[], ObjectId::new(0), &catalog.grants(object)),
+        _ if is_superuser => Rights {
+            privileges: possible,
+            grantable: possible,
         },
-        None if object >= ObjectId::FIRST_USER => return Ok(Datum::Null),
-        None if is_superuser => return Ok(Datum::Bool(true)),
-        None if is_secret(object, environment) => {
-            let reader = ObjectId::READ_ALL_DATA;
-            let is_reader = role.is_some_and(|role| catalog.has_privileges_of(role, reader));
-            let is_select = wanted.contains(&(Privileges::SELECT, false));
-            return Ok(Datum::Bool(is_reader && is_select));
+        _ if is_secret(object, environment)
+            && !role
+                .is_some_and(|role| catalog.has_privileges_of(role, ObjectId::READ_ALL_DATA)) =>
+        {
+            Rights::default()
         }
-        // Everybody can read the system catalogue.
-        None => Rights {
-            privileges: Privileges::SELECT | Privileges::USAGE,
+        _ => Rights {
+            privileges: of_everybody,
             grantable: Privileges::NONE,
         },
     };
@@ -94,6 +71,106 @@ pub(super) fn has_privilege(
         own.has(*privilege)
     };
     Ok(Datum::Bool(wanted.iter().any(has)))
+}
+
+/// Returns the privileges of a kind of object, and those that everybody has on a built-in one.
+fn privileges_of_kind(kind: &str) -> (Privileges, Privileges) {
+    let select = Privileges::SELECT;
+    match kind {
+        "table" => (ObjectClass::Relation.privileges(), select),
+        "column" | "any_column" => (
+            select | Privileges::INSERT | Privileges::UPDATE | Privileges::REFERENCES,
+            select,
+        ),
+        "sequence" => (ObjectClass::Sequence.privileges(), Privileges::NONE),
+        "schema" => (ObjectClass::Schema.privileges(), Privileges::USAGE),
+        "database" => (ObjectClass::Database.privileges(), Privileges::NONE),
+        "function" => (Privileges::EXECUTE, Privileges::EXECUTE),
+        "tablespace" => (Privileges::CREATE, Privileges::NONE),
+        _ => (Privileges::USAGE, Privileges::USAGE),
+    }
+}
+
+/// Finds the object in the first argument. An unknown name is an error; an unknown id gives `None`.
+fn find_object(
+    kind: &str,
+    arguments: &[Datum],
+    environment: &Environment<'_>,
+) -> Result<Option<ObjectId>, SqlError> {
+    let (class, state) = match kind {
+        "table" | "any_column" | "column" | "sequence" => {
+            return find_relation(kind, arguments, environment);
+        }
+        "schema" => ("pg_namespace", SqlState::UNDEFINED_SCHEMA),
+        "database" => ("pg_database", SqlState::UNDEFINED_DATABASE),
+        "function" => ("pg_proc", SqlState::UNDEFINED_FUNCTION),
+        "type" => ("pg_type", SqlState::UNDEFINED_OBJECT),
+        "language" => ("pg_language", SqlState::UNDEFINED_OBJECT),
+        "tablespace" => ("pg_tablespace", SqlState::UNDEFINED_OBJECT),
+        "server" => ("pg_foreign_server", SqlState::UNDEFINED_OBJECT),
+        _ => ("pg_foreign_data_wrapper", SqlState::UNDEFINED_OBJECT),
+    };
+    let parse = |function| {
+        environment
+            .system
+            .call(function, &arguments[..1], environment)
+    };
+    let key = match (kind, &arguments[0]) {
+        ("function", Datum::Text(_)) => parse("regprocedurein")?,
+        ("type", Datum::Text(_)) => parse("regtypein")?,
+        (_, key) => key.clone(),
+    };
+    let is_name = matches!(key, Datum::Text(_));
+    let rows = environment.find_system_rows(class, usize::from(is_name), &key)?;
+    match rows.first().and_then(|row| argument_id(row, 0)) {
+        None if is_name => Err(SqlError::new(
+            state,
+            format!("{kind} \"{key}\" does not exist"),
+        )),
+        Some(ObjectId::SHOWN_DATABASE) => Ok(Some(ObjectId::DATABASE)),
+        // An array type has the privileges of its elements.
+        found => Ok(found.map(|id| environment.catalog.user_type(id).map_or(id, |own| own.id))),
+    }
+}
+
+/// Like [`find_object`], for a relation, and for its column in the second argument.
+fn find_relation(
+    kind: &str,
+    arguments: &[Datum],
+    environment: &Environment<'_>,
+) -> Result<Option<ObjectId>, SqlError> {
+    let id = match argument_id(arguments, 0) {
+        Some(id) => id,
+        None => find_relation_id(&argument_text(arguments, 0), environment)?,
+    };
+    let key = Datum::Int8(id.get().into());
+    let name = match environment.catalog.relation(id) {
+        Some(relation) => relation.name().to_string(),
+        None => match environment.find_system_rows("pg_class", 0, &key)?.first() {
+            Some(row) => argument_text(row, 1),
+            None => return Ok(None),
+        },
+    };
+    if kind == "sequence" && environment.catalog.object_class(id) != Some(ObjectClass::Sequence) {
+        let message = format!("\"{name}\" is not a sequence");
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    }
+    if kind != "column" {
+        return Ok(Some(id));
+    }
+    let column = &arguments[1];
+    let is_name = matches!(column, Datum::Text(_));
+    // The positions of `attname` and `attnum`.
+    let position = if is_name { 1 } else { 5 };
+    let rows = environment.find_system_rows("pg_attribute", 0, &key)?;
+    match rows.iter().find(|row| row[position] == *column) {
+        None if is_name => {
+            let message = format!("column \"{column}\" of relation \"{name}\" does not exist");
+            Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
+        }
+        // A dropped column has no type.
+        row => Ok(row.filter(|row| row[2] != Datum::Int8(0)).map(|_| id)),
+    }
 }
 
 /// Reports whether not everybody can read a relation of the system.
@@ -125,7 +202,7 @@ fn find_role(name: &str, catalog: &Catalog) -> Result<ObjectId, SqlError> {
 }
 
 /// Parses a list like `SELECT, INSERT WITH GRANT OPTION`. One of them is enough.
-fn parse_privileges(list: &str) -> Result<Vec<(Privileges, bool)>, SqlError> {
+fn parse_privileges(list: &str, possible: Privileges) -> Result<Vec<(Privileges, bool)>, SqlError> {
     let items = list.split(',').map(|item| {
         let item = item.trim();
         let upper = item.to_ascii_uppercase();
@@ -133,7 +210,7 @@ fn parse_privileges(list: &str) -> Result<Vec<(Privileges, bool)>, SqlError> {
             Some(name) => (name.trim_end(), true),
             None => (upper.as_str(), false),
         };
-        let found = Privileges::from_name(name);
+        let found = Privileges::from_name(name).filter(|found| possible.has(*found));
         let found = found.ok_or_else(|| {
             SqlError::parameter(format!("unrecognized privilege type: \"{item}\""))
         })?;

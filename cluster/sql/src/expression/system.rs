@@ -18,7 +18,11 @@ type Outcome = Result<Datum, SqlError>;
 
 /// Version of PostgreSQL whose behaviour clients may expect.
 const VERSION: &str = "PostgreSQL 15.0 (Pyralog)";
-const ENCODING_UTF8: i32 = 6;
+/// Names of PostgreSQL's encodings in the order of their numbers.
+const ENCODINGS: &str = "SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 MULE_INTERNAL LATIN1 \
+    LATIN2 LATIN3 LATIN4 LATIN5 LATIN6 LATIN7 LATIN8 LATIN9 LATIN10 WIN1256 WIN1258 WIN866 WIN874 KOI8R \
+    WIN1251 WIN1252 ISO_8859_5 ISO_8859_6 ISO_8859_7 ISO_8859_8 WIN1250 WIN1253 WIN1254 WIN1255 WIN1257 \
+    KOI8U SJIS BIG5 GBK UHC GB18030 JOHAB SHIFT_JIS_2004";
 
 pub(super) fn text(text: &str) -> Datum {
     Datum::Text(new_text(text))
@@ -72,17 +76,19 @@ pub fn call_system_function(
         "acldefault" => privilege::default_list(arguments, catalog)?,
         "aclexplode" => privilege::explode(arguments, catalog)?,
         "pg_has_role" => privilege::has_role(arguments, environment)?,
-        "current_schema" => {
-            let schema = catalog.creation_schema(path);
-            schema.map_or(Datum::Null, |schema| text(&schema.name))
-        }
+        "current_schema" => catalog
+            .current_schemas(path, false)
+            .first()
+            .map_or(Datum::Null, |name| text(name)),
         "current_schemas" => {
             let has_implicit = matches!(arguments.first(), Some(Datum::Bool(true)));
-            let implicit = has_implicit.then(|| text("pg_catalog"));
-            let schemas = path.schemas().iter();
-            let schemas = schemas.filter(|name| catalog.find_schema(name).is_some());
-            let schemas = implicit.into_iter().chain(schemas.map(|name| text(name)));
-            array::build(schemas.collect())?
+            array::build(
+                catalog
+                    .current_schemas(path, has_implicit)
+                    .into_iter()
+                    .map(text)
+                    .collect(),
+            )?
         }
         "current_setting" => {
             let name = argument_text(arguments, 0);
@@ -104,9 +110,9 @@ pub fn call_system_function(
             let value = (!arguments[1].is_null()).then(|| argument_text(arguments, 1));
             text(&session.set_setting(&argument_text(arguments, 0), value.as_deref(), is_local)?)
         }
-        "getdatabaseencoding" | "pg_client_encoding" | "pg_encoding_to_char" => text("UTF8"),
-        "pg_char_to_encoding" => Datum::Int4(ENCODING_UTF8),
-        "nextval" | "currval" | "lastval" | "setval" => {
+        "getdatabaseencoding" | "pg_client_encoding" => text("UTF8"),
+        "pg_encoding_to_char" | "pg_char_to_encoding" => convert_encoding(&arguments[0]),
+        "nextval" | "currval" | "lastval" | "setval" | "pg_sequence_last_value" => {
             return sequence_function(function, arguments, environment);
         }
         "format_type" => format_type(catalog, path, arguments),
@@ -128,32 +134,76 @@ pub fn call_system_function(
             let comment = found.and_then(|(id, column)| catalog.comment(id, Some(column)));
             comment.map_or(Datum::Null, text)
         }
-        "pg_table_is_visible" => {
-            let id = argument_id(arguments, 0);
-            let relation = id.and_then(|id| catalog.relation(id));
-            relation.map_or(Datum::Bool(false), |relation| {
-                let name = ObjectName {
-                    schema: None,
-                    name: relation.name().clone(),
-                };
-                let found = catalog.find_relation_id(&name, path);
-                Datum::Bool(found == id || found == Some(relation.id()))
-            })
+        "pg_relation_is_publishable" => {
+            argument_id(arguments, 0).map_or(Datum::Null, |id| is_publishable(id, catalog))
         }
-        "row_security_active" | "pg_relation_is_publishable" => Datum::Bool(false),
-        "pg_is_in_recovery" | "pg_is_other_temp_schema" | "pg_is_wal_replay_paused" => {
+        "row_security_active" => {
+            if let Datum::Text(name) = &arguments[0] {
+                find_relation_id(name, environment)?;
+            }
             Datum::Bool(false)
         }
+        "pg_is_in_recovery" | "pg_is_other_temp_schema" => Datum::Bool(false),
+        "pg_is_wal_replay_paused" => {
+            let message = "recovery is not in progress";
+            return Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message));
+        }
         "pg_my_temp_schema" => temporary_schema(catalog),
-        "pg_options_to_table" => Datum::Null,
-        "pg_partition_ancestors" => array::build(vec![arguments[0].clone()])?,
-        name if name.ends_with("_is_visible") => Datum::Bool(true),
+        "pg_options_to_table" => split_options(&arguments[0])?,
+        "pg_partition_ancestors" => array::build(Vec::new())?,
         name if name.starts_with("has_") => privilege::has_privilege(name, arguments, environment)?,
         name if name.starts_with("reg") || name.starts_with("to_reg") => {
             return reference(name, arguments, environment);
         }
         name => return Err(SqlError::unsupported(format!("function {name}"))),
     })
+}
+
+/// Converts the number of an encoding to its name, or the reverse.
+fn convert_encoding(encoding: &Datum) -> Datum {
+    let mut known = (0..).zip(ENCODINGS.split(' '));
+    if let Datum::Int4(wanted) = encoding {
+        return text(
+            known
+                .find(|(number, _)| number == wanted)
+                .map_or("", |(_, name)| name),
+        );
+    }
+    let simplify = |name: &str| name.replace(['_', '-', ' '], "").to_ascii_uppercase();
+    let wanted = simplify(&encoding.to_string())
+        .replace("UNICODE", "UTF8")
+        .replace("WINDOWS", "WIN");
+    Datum::Int4(
+        known
+            .find(|(_, name)| simplify(name) == wanted)
+            .map_or(-1, |(number, _)| number),
+    )
+}
+
+fn is_publishable(id: ObjectId, catalog: &Catalog) -> Datum {
+    match catalog.relation(id) {
+        Some(Relation::Table(table)) => Datum::Bool(table.id == id && !id.is_temporary()),
+        None if id >= ObjectId::FIRST_USER => Datum::Null,
+        _ => Datum::Bool(false),
+    }
+}
+
+/// Returns a row for each `name=value` of an array.
+fn split_options(options: &Datum) -> Outcome {
+    let Datum::Array(options) = options else {
+        return Ok(Datum::Null);
+    };
+    let rows = options
+        .elements()
+        .iter()
+        .map(ToString::to_string)
+        .map(|option| {
+            Datum::Record(Arc::new(match option.split_once('=') {
+                Some((name, value)) => [text(name), text(value)],
+                None => [text(&option), Datum::Null],
+            }))
+        });
+    array::build(rows.collect())
 }
 
 fn sequence_function(
@@ -175,7 +225,7 @@ fn sequence_function(
     let id = id.unwrap_or(ObjectId::new(0));
     let needed: &[_] = match function {
         "nextval" => &[Privileges::USAGE, Privileges::UPDATE],
-        "currval" => &[Privileges::USAGE, Privileges::SELECT],
+        "currval" | "pg_sequence_last_value" => &[Privileges::USAGE, Privileges::SELECT],
         "setval" => &[Privileges::UPDATE],
         _ => &[],
     };
@@ -187,6 +237,10 @@ fn sequence_function(
     Ok(match (function, arguments) {
         ("nextval", _) => Datum::Int8(session.next_sequence_value(id)?),
         ("currval", _) => Datum::Int8(session.last_sequence_value(Some(id))?),
+        ("pg_sequence_last_value", _) => match session.sequence_state(id)? {
+            Some((last, true)) => Datum::Int8(last),
+            _ => Datum::Null,
+        },
         ("setval", [_, Datum::Int8(value), rest @ ..]) => {
             let is_called = !matches!(rest, [Datum::Bool(false)]);
             session.set_sequence_value(id, *value, is_called)?;
@@ -219,18 +273,15 @@ fn relation_name(environment: &Environment<'_>, id: ObjectId) -> String {
     };
     // The id of an index leads to its table.
     let name = match relation {
-        Relation::Table(table) => table.index(id).map_or(&table.name, |index| &index.name),
+        Relation::Table(table) => {
+            let key = table.constraints.iter().find(|key| key.id == id);
+            let own = key.map_or(&table.name, |key| &key.name);
+            table.index(id).map_or(own, |index| &index.name)
+        }
         other => other.name(),
     };
-    let visible = ObjectName {
-        schema: None,
-        name: name.clone(),
-    };
-    let found = environment
-        .catalog
-        .find_relation_id(&visible, environment.search_path);
     let schema = environment.catalog.schema(relation.schema());
-    match schema.filter(|_| found != Some(id)) {
+    match schema.filter(|_| !is_relation_visible(name, id, environment)) {
         Some(schema) => format!(
             "{}.{}",
             quote_identifier(&schema.name),
@@ -240,24 +291,60 @@ fn relation_name(environment: &Environment<'_>, id: ObjectId) -> String {
     }
 }
 
+/// Reports whether a name without a schema means the relation with an id.
+pub fn is_relation_visible(name: &str, id: ObjectId, environment: &Environment<'_>) -> bool {
+    Name::new(name).is_ok_and(|name| {
+        look_up_relation(&ObjectName { schema: None, name }, environment) == Some(id)
+    })
+}
+
+fn look_up_relation(name: &ObjectName, environment: &Environment<'_>) -> Option<ObjectId> {
+    environment
+        .find_system_relation(name.schema.as_deref(), &name.name)
+        .map(|(_, relation)| relation.id())
+        .or_else(|| {
+            environment
+                .catalog
+                .find_relation_id(name, environment.search_path)
+        })
+}
+
 /// Finds a relation, also of the system, by the text of its name.
 pub(super) fn find_relation_id(
-    name: &str,
+    text: &str,
     environment: &Environment<'_>,
 ) -> Result<ObjectId, SqlError> {
-    let found = parse_object_name(name).and_then(|name| {
-        let schema = name.schema.as_deref();
-        let system = environment
-            .system
-            .relation(schema.unwrap_or("pg_catalog"), &name.name);
-        let catalog = environment.catalog;
-        let own = catalog.find_relation_id(&name, environment.search_path);
-        own.or(system.map(|relation| relation.id()))
-    });
-    found.ok_or_else(|| {
+    let name = parse_object_name(text).ok_or_else(invalid_name)?;
+    match split_identifiers(text, '.').unwrap_or_default().as_slice() {
+        [database, _, _] if database != environment.session.database_name() => {
+            return Err(SqlError::unsupported("a reference to another database"));
+        }
+        [_, _, _, _, ..] => {
+            let message = format!("improper relation name (too many dotted names): {text}");
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        // Only the paths of sessions have temporary objects. A stored definition needs no USAGE.
+        [.., schema, _] if environment.search_path.has_temporary() => {
+            environment.check_schema(schema)?
+        }
+        _ => {}
+    }
+    look_up_relation(&name, environment).ok_or_else(|| {
         let message = format!("relation \"{name}\" does not exist");
         SqlError::new(SqlState::UNDEFINED_TABLE, message)
     })
+}
+
+fn invalid_name() -> SqlError {
+    SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")
+}
+
+/// Parses the name of an object that belongs to no schema.
+fn parse_plain_name(text: &str) -> Result<Name, SqlError> {
+    parse_object_name(text)
+        .filter(|name| name.schema.is_none())
+        .map(|name| name.name)
+        .ok_or_else(invalid_name)
 }
 
 /// Converts between object ids and names.
@@ -303,13 +390,16 @@ fn reference(function: &str, arguments: &[Datum], environment: &Environment<'_>)
     }
     let (found, state, what) = match kind {
         "regclass" => {
-            let found = find_relation_id(&name, environment).ok();
+            let found = match find_relation_id(&name, environment) {
+                Err(error) if is_lenient && error.state() == SqlState::UNDEFINED_TABLE => None,
+                found => Some(found?),
+            };
             (found, SqlState::UNDEFINED_TABLE, "relation")
         }
         "regrole" => {
-            let parsed = parse_object_name(&name);
-            let found = parsed.and_then(|name| catalog.find_role(&name.name).cloned());
-            let found = found.map(|role| role.id);
+            let found = catalog
+                .find_role(&parse_plain_name(&name)?)
+                .map(|role| role.id);
             (found, SqlState::UNDEFINED_OBJECT, "role")
         }
         "regtype" => {
@@ -323,12 +413,12 @@ fn reference(function: &str, arguments: &[Datum], environment: &Environment<'_>)
             (found, SqlState::UNDEFINED_OBJECT, "type")
         }
         "regnamespace" => {
-            let name = name.trim_matches('"');
+            let name = &*parse_plain_name(&name)?;
             let found = catalog.find_schema(name).map(|schema| schema.id);
             let system = (name == "pg_catalog").then_some(ObjectId::SYSTEM_SCHEMA);
             (found.or(system), SqlState::UNDEFINED_SCHEMA, "schema")
         }
-        _ => (None, SqlState::UNDEFINED_FUNCTION, "function"),
+        _ => return Err(SqlError::unsupported(format!("a name of type {kind}"))),
     };
     if found.is_none() && !is_lenient {
         return Err(SqlError::new(

@@ -27,7 +27,7 @@ use pyralog_types::{Datum, SqlError};
 
 pub(crate) use self::constraint::constrained_table;
 pub(crate) use self::depend::comment;
-pub(crate) use self::namespace::{INFORMATION_SCHEMA, schema_id};
+pub(crate) use self::namespace::schema_id;
 pub use self::server::setting_description;
 use crate::constant;
 use crate::layout::Layout;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pyralog_catalog::setting_description;
 use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
-use pyralog_pgwire::{Oid, Session as _, SqlError, TypeInfo};
+use pyralog_pgwire::{Oid, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
 use pyralog_sql::ddl::discard_temporary;
 use pyralog_sql::query::datum_bytes;

@@ -39,7 +39,7 @@ use tracing::warn;
 use crate::activity::Clients;
 use crate::anchoring::AnchorRequests;
 use crate::commands::{check_counts, commit_error, sort_writes};
-use crate::disk::DiskAlarm;
+use crate::disk::{DiskAlarm, disk_full};
 use crate::external::{DatabaseRows, ExternalTables};
 use crate::kind::{DatabaseKind, Local, Replicated, Topology};
 use crate::leader::{Gateway, LeaderService, PeerNotification};
@@ -473,6 +473,11 @@ impl Database {
     /// Copies all rows to a new directory, like `pyralog-node data backup`. Returns the number of records.
     pub(crate) fn back_up(&self, dir: &Path) -> Result<LeafCount, SqlError> {
         let dir = &self.resolve_outside(dir)?;
+        // A checkpoint flushes the memtables.
+        self.0
+            .pyramid
+            .check_space_for_cleanup()
+            .map_err(disk_full)?;
         DirBuilder::new().mode(0o700).create(dir).map_err(|error| {
             let message = format!("cannot create {}: {error}", dir.display());
             SqlError::new(SqlState::IO_ERROR, message)

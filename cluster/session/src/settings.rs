@@ -618,6 +618,7 @@ mod tests {
         for (name, value, code) in [
             ("IntervalStyle", "iso_8601", "0A000"),
             ("standard_conforming_strings", "off", "0A000"),
+            ("TimeZone", "200", "22023"),
             ("server_version", "16", "55P02"),
             ("no_such_setting", "1", "42704"),
         ] {

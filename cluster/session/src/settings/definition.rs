@@ -244,7 +244,10 @@ impl Kind {
                         "sql" | "postgres" | "german" | "ymd" | "dmy" | "euro" | "european" => {
                             return Err(unsupported_value(name, value));
                         }
-                        _ => return Err(invalid()),
+                        _ => {
+                            return Err(invalid()
+                                .with_detail(format!("Unrecognized key word: \"{word}\".")));
+                        }
                     }
                 }
                 Ok("ISO, MDY".to_owned())

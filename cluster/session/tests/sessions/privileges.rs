@@ -67,7 +67,7 @@ async fn catalogue_functions_are_those_of_postgresql() {
 async fn replay(script: &str) {
     let text = std::fs::read_to_string(path(script)).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path(script)).await;
+    let server = Server::start(dir.path()).await;
     let client = server.connect().await;
     let mut differences = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty()) {

@@ -18,6 +18,16 @@ impl TimeZone {
         if let Ok(hours) = value.trim_start().parse::<f64>() {
             return Self::from_interval(&format!("{hours} hours"));
         }
+        // The name of such a zone begins with its offset.
+        if let Some((offset, _)) = value
+            .strip_prefix('<')
+            .and_then(|rest| rest.split_once('>'))
+            && let unit = if offset.contains(':') { "" } else { " hours" }
+            && let Some(zone) = Self::from_interval(&format!("{offset}{unit}"))
+            && zone.to_string() == value
+        {
+            return Some(zone);
+        }
         if lower == "utc" {
             return Some(Self::UTC);
         }

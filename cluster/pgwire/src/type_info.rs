@@ -185,7 +185,7 @@ fn built_in_oid(column_type: &ColumnType) -> Option<Oid> {
         ColumnType::Time(_) => 1083,
         ColumnType::Timestamp(_) => 1114,
         ColumnType::Timestamptz(_) => 1184,
-        ColumnType::Interval => 1186,
+        ColumnType::Interval(_) => 1186,
         ColumnType::Numeric(_) => 1700,
         ColumnType::Uuid => 2950,
         ColumnType::Jsonb => 3802,
@@ -209,7 +209,7 @@ fn scalar_type(oid: Oid) -> Option<ColumnType> {
         1083 => ColumnType::Time(None),
         1114 => ColumnType::Timestamp(None),
         1184 => ColumnType::Timestamptz(None),
-        1186 => ColumnType::Interval,
+        1186 => ColumnType::Interval(None),
         1700 => ColumnType::Numeric(None),
         2950 => ColumnType::Uuid,
         3802 => ColumnType::Jsonb,
@@ -228,6 +228,7 @@ fn modifier(column_type: &ColumnType) -> i32 {
         ColumnType::Varchar(Some(limit)) | ColumnType::Char(limit) => {
             i32::try_from(limit.get()).map_or(-1, |limit| limit + HEADER)
         }
+        ColumnType::Interval(Some(modifier)) => modifier.encode(),
         ColumnType::Time(Some(precision))
         | ColumnType::Timestamp(Some(precision))
         | ColumnType::Timestamptz(Some(precision)) => precision.digits().into(),

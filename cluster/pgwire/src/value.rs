@@ -75,7 +75,7 @@ mod tests {
             "time" => ColumnType::Time(None),
             "timestamp" => ColumnType::Timestamp(None),
             "timestamptz" => ColumnType::Timestamptz(None),
-            "interval" => ColumnType::Interval,
+            "interval" => ColumnType::Interval(None),
             "uuid" => ColumnType::Uuid,
             "jsonb" => ColumnType::Jsonb,
             _ => panic!("unknown type {name}"),

@@ -43,7 +43,7 @@ pub(crate) use self::{
     coerce::{CastContext, can_convert, can_refer, common_type},
     convert::{convert as convert_value, output_text, parse_text, to_numeric as number},
     functions::{
-        Flags, RegexCache,
+        RegexCache,
         aggregate::{AggregateFunction, AggregateState},
         is_reserved,
         set::SetRows,

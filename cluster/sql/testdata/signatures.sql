@@ -81,7 +81,9 @@ create function pg_temp.type(id oid) returns text language sql as
        from pg_type t where t.oid = id $$;
 
 create temp view signature as
-select p.oid, proname, prokind, provolatile, proisstrict,
+select p.oid, proname, prokind, proisstrict,
+    -- This one depends on the time zone, although PostgreSQL calls it immutable.
+    case prosrc when 'timestamptz_age' then 's' else provolatile end as provolatile,
     (select coalesce(string_agg(
             case when i = cardinality(proargtypes) and provariadic <> 0 then 'variadic ' else '' end
             || case when pronargdefaults > 0 then proargnames[i] || ' ' else '' end

@@ -113,7 +113,7 @@ pub fn decode_cell(column_type: &ColumnType, cell: &[u8]) -> Result<Datum, CellE
         ),
         ColumnType::Timestamp(_) => Datum::Timestamp(decode_timestamp(cell)?),
         ColumnType::Timestamptz(_) => Datum::Timestamptz(decode_timestamp(cell)?),
-        ColumnType::Interval => {
+        ColumnType::Interval(_) => {
             let mut reader = Reader::new(cell);
             let interval = Interval {
                 months: i32::from_le_bytes(reader.array()?),

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use crate::enumeration::EnumType;
-use crate::modifier::{CharacterLimit, NumericModifier, SecondsPrecision};
+use crate::modifier::{CharacterLimit, IntervalModifier, NumericModifier, SecondsPrecision};
 
 /// Type of a column, with its modifiers. `Display` writes it as PostgreSQL's `format_type`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub enum ColumnType {
     /// `timestamp with time zone`
     Timestamptz(Option<SecondsPrecision>),
     /// `interval`
-    Interval,
+    Interval(Option<IntervalModifier>),
     /// `uuid`
     Uuid,
     /// `jsonb`
@@ -94,7 +94,8 @@ impl fmt::Display for ColumnType {
             Self::Time(precision) => write_time(f, "time", *precision, "without"),
             Self::Timestamp(precision) => write_time(f, "timestamp", *precision, "without"),
             Self::Timestamptz(precision) => write_time(f, "timestamp", *precision, "with"),
-            Self::Interval => f.write_str("interval"),
+            Self::Interval(None) => f.write_str("interval"),
+            Self::Interval(Some(modifier)) => write!(f, "interval{modifier}"),
             Self::Uuid => f.write_str("uuid"),
             Self::Jsonb => f.write_str("jsonb"),
             Self::Enum(enum_type) => f.write_str(enum_type.name()),

@@ -112,7 +112,11 @@ impl Time {
     }
 
     pub(crate) fn round(self, precision: SecondsPrecision) -> Self {
-        Self(precision.round(self.0))
+        Self(
+            precision
+                .round(self.0)
+                .expect("a day is far from an overflow"),
+        )
     }
 }
 
@@ -177,7 +181,7 @@ impl Timestamp {
             return Some(self);
         }
         let epoch = POSTGRES_EPOCH_DAY * MICROS_PER_DAY;
-        Self::new(precision.round(self.0 - epoch) + epoch)
+        Self::new(precision.round(self.0 - epoch)? + epoch)
     }
 
     /// Writes the timestamp; with `suffix`, its time zone, if it is finite.

@@ -44,7 +44,7 @@ impl ColumnType {
             Self::Time(_) => Datum::Time(Time::parse(text)?),
             Self::Timestamp(_) => Datum::Timestamp(Timestamp::parse_local(text)?),
             Self::Timestamptz(_) => Datum::Timestamptz(Timestamp::parse_with_zone(text, zone)?),
-            Self::Interval => Datum::Interval(Interval::parse(text)?),
+            Self::Interval(modifier) => Datum::Interval(Interval::parse(text, *modifier)?),
             Self::Uuid => Datum::Uuid(Uuid::parse(text)?),
             Self::Jsonb => Datum::Jsonb(Arc::new(text.parse::<Jsonb>()?)),
             Self::Enum(enum_type) => {
@@ -74,11 +74,15 @@ impl ColumnType {
             (Self::Time(Some(precision)), Datum::Time(time)) => Datum::Time(time.round(*precision)),
             (Self::Timestamp(Some(precision)), Datum::Timestamp(timestamp)) => {
                 let rounded = timestamp.round(*precision);
-                Datum::Timestamp(rounded.ok_or_else(timestamp_overflow)?)
+                Datum::Timestamp(rounded.ok_or_else(|| rounding_overflow("timestamp"))?)
             }
             (Self::Timestamptz(Some(precision)), Datum::Timestamptz(timestamp)) => {
                 let rounded = timestamp.round(*precision);
-                Datum::Timestamptz(rounded.ok_or_else(timestamp_overflow)?)
+                Datum::Timestamptz(rounded.ok_or_else(|| rounding_overflow("timestamp"))?)
+            }
+            (Self::Interval(Some(modifier)), Datum::Interval(interval)) => {
+                let rounded = interval.fit(*modifier);
+                Datum::Interval(rounded.ok_or_else(|| rounding_overflow("interval"))?)
             }
             (Self::Array(element), Datum::Array(array)) => {
                 Datum::Array(Arc::new(array.try_map(|datum| element.fit(datum.clone()))?))
@@ -92,9 +96,9 @@ fn parse_text(text: &str) -> Result<Text, InputError> {
     Text::new(text).map_err(|_| InputError::Nul)
 }
 
-fn timestamp_overflow() -> InputError {
+fn rounding_overflow(type_name: &'static str) -> InputError {
     InputError::DatetimeRange {
-        type_name: "timestamp",
+        type_name,
         input: Excerpt::new("after rounding"),
     }
 }

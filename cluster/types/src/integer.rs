@@ -8,7 +8,7 @@ pub(crate) fn trim(text: &str) -> &str {
 }
 
 /// Reports whether C's `isspace` is true for the character.
-pub(crate) fn is_space(character: char) -> bool {
+pub fn is_space(character: char) -> bool {
     matches!(character, ' ' | '\t'..='\r')
 }
 
@@ -34,7 +34,7 @@ pub fn parse_integer(
         negated = negated
             .checked_mul(10)
             .and_then(|shifted| shifted.checked_sub(i64::from(digit - b'0')))
-            .filter(|negated| *negated >= min)
+            .filter(|negated| *negated >= if is_negative { min } else { min.min(-max) })
             .ok_or_else(|| InputError::number_range(type_name, text))?;
     }
     if is_negative {

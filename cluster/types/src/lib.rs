@@ -65,7 +65,7 @@ pub use datum::Datum;
 pub use enumeration::{EnumError, EnumLabel, EnumType};
 pub use error::{Excerpt, InputError, SqlState};
 pub use float::parse_float4;
-pub use integer::parse_integer;
+pub use integer::{is_space, parse_integer};
 pub use jsonb::{
     JSONB_DEPTH_MAX, Jsonb, JsonbArray, JsonbNumber, JsonbObject, JsonbTooDeep, compare_stored_keys,
 };
@@ -73,9 +73,10 @@ pub use key::{
     ColumnOrder, IndexId, KeyBuilder, KeyError, KeyLayout, cell_text, key_column_text, parse_cell,
     prefix_end, scalar_type, split_key_column,
 };
-pub use modifier::{CharacterLimit, NumericModifier, SecondsPrecision};
+pub use modifier::{CharacterLimit, IntervalModifier, NumericModifier, SecondsPrecision};
 pub use numeric::{
     DivisionError, NUMERIC_INTEGER_DIGITS_MAX, NUMERIC_SCALE_MAX, Numeric, NumericOverflow,
+    Variance,
 };
 pub use sql_error::{ErrorObject, ErrorPlace, SqlError, StatementPart};
 pub use uuid::Uuid;

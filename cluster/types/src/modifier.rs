@@ -71,15 +71,103 @@ impl SecondsPrecision {
     }
 
     /// Rounds a number of microseconds; halves away from zero.
-    pub(crate) fn round(self, micros: i64) -> i64 {
+    pub(crate) fn round(self, micros: i64) -> Option<i64> {
         let unit = 10_i64.pow(6 - u32::from(self.0));
-        let rounded = (micros.abs() + unit / 2) / unit * unit;
-        if micros < 0 { -rounded } else { rounded }
+        Some(micros.checked_add(micros.signum() * (unit / 2))? / unit * unit)
     }
 }
 
 impl fmt::Display for SecondsPrecision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
+    }
+}
+
+/// Field of an interval, from the largest to the smallest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum IntervalField {
+    Year,
+    Month,
+    Day,
+    Hour,
+    Minute,
+    Second,
+}
+
+/// Fields with their names and their bits in PostgreSQL's type modifier.
+const INTERVAL_FIELDS: [(IntervalField, &str, i32); 6] = [
+    (IntervalField::Year, "year", 1 << 2),
+    (IntervalField::Month, "month", 1 << 1),
+    (IntervalField::Day, "day", 1 << 3),
+    (IntervalField::Hour, "hour", 1 << 10),
+    (IntervalField::Minute, "minute", 1 << 11),
+    (IntervalField::Second, "second", 1 << 12),
+];
+
+/// Fields and precision of `interval day to second(3)`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IntervalModifier {
+    mask: i32,
+    precision: Option<SecondsPrecision>,
+}
+
+impl IntervalModifier {
+    /// Mask of an interval that names no fields.
+    pub const ALL_FIELDS: i32 = 0x7fff;
+    const NO_PRECISION: i32 = 0xffff;
+
+    /// Creates a modifier from PostgreSQL's mask of fields; `None` if SQL has no such range.
+    pub fn new(mask: i32, precision: Option<SecondsPrecision>) -> Option<Self> {
+        let (months, times) = INTERVAL_FIELDS.split_at(2);
+        let mut ranges =
+            (1..=times.len()).flat_map(|count| months.windows(count).chain(times.windows(count)));
+        let is_valid = mask == Self::ALL_FIELDS
+            || ranges.any(|range| range.iter().map(|(_, _, bit)| bit).sum::<i32>() == mask);
+        is_valid.then_some(Self { mask, precision })
+    }
+
+    /// Decodes PostgreSQL's `atttypmod`.
+    pub fn decode(encoded: i32) -> Option<Self> {
+        let digits = u8::try_from(encoded & Self::NO_PRECISION).ok();
+        Self::new(encoded >> 16, digits.and_then(SecondsPrecision::new))
+    }
+
+    /// Returns PostgreSQL's `atttypmod`.
+    pub fn encode(self) -> i32 {
+        self.mask << 16
+            | self
+                .precision
+                .map_or(Self::NO_PRECISION, |precision| precision.0.into())
+    }
+
+    pub(crate) fn precision(self) -> Option<SecondsPrecision> {
+        self.precision
+    }
+
+    fn fields(self) -> impl DoubleEndedIterator<Item = (IntervalField, &'static str)> {
+        let fields = INTERVAL_FIELDS.into_iter();
+        fields.filter_map(move |(field, name, bit)| (self.mask & bit != 0).then_some((field, name)))
+    }
+
+    /// Returns the largest and the smallest field.
+    pub(crate) fn range(self) -> (IntervalField, IntervalField) {
+        let ends = self.fields().next().zip(self.fields().next_back());
+        let ((first, _), (last, _)) = ends.expect("a mask has a field");
+        (first, last)
+    }
+}
+
+/// Writes the text after the word `interval`.
+impl fmt::Display for IntervalModifier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = self.fields().filter(|_| self.mask != Self::ALL_FIELDS);
+        if let Some((_, first)) = fields.next() {
+            write!(f, " {first}")?;
+        }
+        if let Some((_, last)) = fields.next_back() {
+            write!(f, " to {last}")?;
+        }
+        self.precision
+            .map_or(Ok(()), |precision| write!(f, "({precision})"))
     }
 }

@@ -8,6 +8,7 @@ mod arithmetic;
 mod digits;
 mod functions;
 mod text;
+mod variance;
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use num_bigint::BigInt;
 
 pub use self::arithmetic::DivisionError;
 pub(crate) use self::digits::Digits;
+pub use self::variance::Variance;
 use crate::error::InputError;
 use crate::modifier::NumericModifier;
 

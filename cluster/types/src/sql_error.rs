@@ -127,6 +127,8 @@ sql_states! {
     ENCODING = "22021";
     /// `invalid_parameter_value`
     INVALID_PARAMETER = "22023";
+    /// `invalid_use_of_escape_character`
+    ESCAPE_USE = "2200C";
     /// `invalid_escape_sequence`
     ESCAPE_SEQUENCE = "22025";
     /// `array_subscript_error`

@@ -82,7 +82,7 @@ pub(crate) fn decode_binary(message: &[u8], type_info: &TypeInfo) -> Result<Datu
             Some(micros) => Some(Datum::Timestamptz(timestamp(micros)?)),
             None => None,
         },
-        ColumnType::Interval => interval(&mut reader).map(Datum::Interval),
+        ColumnType::Interval(_) => interval(&mut reader).map(Datum::Interval),
     };
     let is_complete = reader.0.is_empty() || type_info.size() < 0;
     match datum {

@@ -109,7 +109,7 @@ impl Kind {
             Datum::Bytea(_) => Self::Bytea,
             Datum::Float4(_) => Self::Cell(ColumnType::Float4),
             Datum::Float8(_) => Self::Cell(ColumnType::Float8),
-            Datum::Interval(_) => Self::Cell(ColumnType::Interval),
+            Datum::Interval(_) => Self::Cell(ColumnType::Interval(None)),
             Datum::Jsonb(_) => Self::Cell(ColumnType::Jsonb),
             _ => return None,
         })

@@ -183,7 +183,7 @@ pub(crate) fn parse_text(
             Datum::Text(parse_plain(text)?)
         }
         SqlType::Name => Datum::Text(parse_plain(&text[..text.floor_char_boundary(63)])?),
-        SqlType::CharByte => Datum::Text(parse_plain(&text[..text.ceil_char_boundary(1)])?),
+        SqlType::CharByte => char_datum(char_byte(text)),
         SqlType::Json => {
             text.parse::<Jsonb>()?;
             Datum::Text(parse_plain(text)?)
@@ -227,41 +227,88 @@ fn parse_plain(text: &str) -> Result<Text, SqlError> {
     Text::new(text).map_err(|_| pyralog_types::InputError::Nul.into())
 }
 
+/// Returns the byte of a `"char"`: an octal escape, or else the first byte of the text.
+fn char_byte(text: &str) -> u8 {
+    match text.as_bytes() {
+        [
+            b'\\',
+            high @ b'0'..=b'7',
+            middle @ b'0'..=b'7',
+            low @ b'0'..=b'7',
+        ] => (high & 3) << 6 | (middle & 7) << 3 | low & 7,
+        bytes => bytes.first().copied().unwrap_or(0),
+    }
+}
+
+/// Returns a `"char"`, which is kept in its text form.
+fn char_datum(byte: u8) -> Datum {
+    Datum::Text(new_text(&match byte {
+        0 => String::new(),
+        0x80.. => format!("\\{byte:03o}"),
+        _ => char::from(byte).to_string(),
+    }))
+}
+
 fn parse_oid(text: &str) -> Result<Datum, SqlError> {
     let number = pyralog_types::parse_integer(text, "oid", i32::MIN.into(), u32::MAX.into())?;
     Ok(Datum::Int8(number & i64::from(u32::MAX)))
 }
 
-/// Parses `now`, `today`, `tomorrow` and `yesterday`.
+/// Returns `now`, `today`, `tomorrow` or `yesterday` if the text of a date or time has this word.
+pub(crate) fn find_clock_word(text: &str, to: &SqlType) -> Option<&'static str> {
+    let known: &[&str] = match to {
+        SqlType::Time => &["now"],
+        SqlType::Date | SqlType::Timestamp | SqlType::Timestamptz => {
+            &["now", "today", "tomorrow", "yesterday"]
+        }
+        _ => return None,
+    };
+    let mut words = text.split_ascii_whitespace();
+    words.find_map(|word| {
+        known
+            .iter()
+            .copied()
+            .find(|known| known.eq_ignore_ascii_case(word))
+    })
+}
+
+/// Parses a date or time that is relative to the transaction, such as `tomorrow 12:00`.
 fn parse_clock_word(
     text: &str,
     to: &SqlType,
     environment: &Environment<'_>,
 ) -> Result<Option<Datum>, SqlError> {
-    let is_time = matches!(
-        to,
-        SqlType::Date | SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz
-    );
-    if !is_time {
+    let Some(word) = find_clock_word(text, to) else {
         return Ok(None);
-    }
-    let word = text.trim().to_ascii_lowercase();
-    let days = match word.as_str() {
-        "now" | "today" => 0,
+    };
+    let rest = text.to_ascii_lowercase().replacen(word, "", 1);
+    let (now, zone) = (
+        environment.session.transaction_time(),
+        environment.session.time_zone(),
+    );
+    let days = match word {
+        "today" => 0,
         "tomorrow" => 1,
         "yesterday" => -1,
+        _ if rest.trim().is_empty() => {
+            return convert(
+                &Datum::Timestamptz(now),
+                &SqlType::Timestamptz,
+                to,
+                environment,
+            )
+            .map(Some);
+        }
         _ => return Ok(None),
     };
-    let now = Datum::Timestamptz(environment.session.transaction_time());
-    if word == "now" {
-        return convert(&now, &SqlType::Timestamptz, to, environment).map(Some);
-    }
-    let today = convert(&now, &SqlType::Timestamptz, &SqlType::Date, environment)?;
-    let Datum::Date(today) = today else {
-        return Ok(None);
-    };
-    let day = today.add_days(days).ok_or_else(timestamp_range)?;
-    convert(&Datum::Date(day), &SqlType::Date, to, environment).map(Some)
+    let day = zone
+        .to_local(now)
+        .and_then(|now| Date::from_timestamp(now).add_days(days));
+    let absolute = format!("{} {rest}", day.ok_or_else(timestamp_range)?);
+    let column_type = to
+        .to_column_type()
+        .expect("columns can have dates and times");
+    Ok(Some(column_type.parse_in(&absolute, zone)?))
 }
 
 /// Converts a value that is not NULL.
@@ -284,9 +331,8 @@ pub(crate) fn convert(
         return to_text(datum, from, to, environment);
     }
     match (datum, to) {
-        (Datum::Text(text), to) if is_from_text => parse_text(text, to, environment),
-        (Datum::Char(text), to) if is_from_text => {
-            parse_text(without_padding(text), to, environment)
+        (Datum::Text(text) | Datum::Char(text), to) if is_from_text => {
+            parse_text(text, to, environment)
         }
         (_, SqlType::Timestamp | SqlType::Timestamptz | SqlType::Date | SqlType::Time) => {
             convert_time(datum, to, environment.session.time_zone())
@@ -302,7 +348,7 @@ pub(crate) fn convert(
         (Datum::Int4(number), SqlType::Bool) => Ok(Datum::Bool(*number != 0)),
         (Datum::Text(text), SqlType::Int4) => {
             // From "char".
-            Ok(Datum::Int4(text.bytes().next().map_or(0, Into::into)))
+            Ok(Datum::Int4(char_byte(text).cast_signed().into()))
         }
         (Datum::Record(_), _) => Ok(datum.clone()),
         _ => convert_number(datum, from, to),
@@ -322,9 +368,8 @@ fn to_text(
             new_text(if *value { "true" } else { "false" })
         }
         Datum::Int4(number) if *to == SqlType::CharByte => {
-            let byte = u8::try_from(*number & 0xff).expect("it has 8 bits");
-            let character = char::from(byte).to_string();
-            new_text(if byte == 0 { "" } else { &character })
+            let byte = i8::try_from(*number).map_err(|_| SqlError::out_of_range("\"char\""))?;
+            return Ok(char_datum(byte.cast_unsigned()));
         }
         _ => new_text(&output_text(datum, from, environment)?),
     };
@@ -333,9 +378,7 @@ fn to_text(
         SqlType::Name if text.len() > 63 => {
             Datum::Text(new_text(&text[..text.floor_char_boundary(63)]))
         }
-        SqlType::CharByte if text.len() > 1 => {
-            Datum::Text(new_text(&text[..text.ceil_char_boundary(1)]))
-        }
+        SqlType::CharByte => char_datum(char_byte(&text)),
         _ => Datum::Text(text),
     })
 }
@@ -476,7 +519,7 @@ pub(crate) fn to_f64(datum: &Datum, to: &SqlType) -> Result<f64, SqlError> {
         Datum::Float8(number) => *number,
         Datum::Numeric(number) => {
             let float = number.to_f64();
-            if float.is_infinite() && number.is_finite() {
+            if float.is_infinite() && number.is_finite() || float == 0.0 && !number.is_zero() {
                 let message = format!("\"{number}\" is out of range for type double precision");
                 return Err(SqlError::new(SqlState::NUMERIC_RANGE, message));
             }

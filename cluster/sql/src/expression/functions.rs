@@ -17,6 +17,7 @@ mod pattern;
 mod quote;
 mod regex;
 pub(crate) mod set;
+mod template;
 mod text;
 
 use std::collections::BTreeMap;
@@ -25,7 +26,7 @@ use pyralog_types::{Datum, SqlError, SqlState};
 
 pub(crate) use self::quote::is_reserved;
 pub use self::quote::quote_identifier;
-pub(crate) use self::regex::{Flags, RegexCache};
+pub(crate) use self::regex::RegexCache;
 use super::evaluate::Invocation;
 use super::signature::Evaluate;
 use crate::sql_type::SqlType;
@@ -159,6 +160,11 @@ fn int4(number: usize) -> Result<Datum, SqlError> {
 /// Converts a length or position, which is 0 if it is negative.
 fn to_usize(number: i64) -> usize {
     usize::try_from(number.max(0)).unwrap_or(usize::MAX)
+}
+
+/// Reports whether the array after `VARIADIC` is NULL.
+fn is_null_spread(invocation: &Invocation<'_>, arguments: &[Datum]) -> bool {
+    invocation.types.is_spread && arguments.last().is_some_and(Datum::is_null)
 }
 
 /// Returns the arguments from an index on with their types. An array after `VARIADIC` stands for

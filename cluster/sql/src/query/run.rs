@@ -5,21 +5,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_types::{Datum, SqlError};
-use regex::Regex;
 
 use super::budget::{Budget, Limits, Reservation};
 use super::execute::{CteRows, Cursor, Past, Row};
 use super::plan::{Plan, Scan};
 use crate::catalog::{ObjectId, SystemRows};
 use crate::columnar::RowSource;
-use crate::expression::{Evaluator, Flags, RegexCache};
+use crate::expression::{Evaluator, RegexCache};
 use crate::session::{Environment, VirtualRelation};
 
 /// Parameters, limits and intermediate results of an execution.
 pub struct Run {
     pub(crate) parameters: Vec<Datum>,
     pub(crate) budget: Budget,
-    regexes: RefCell<RegexCache>,
+    pub(crate) regexes: RefCell<RegexCache>,
     /// Values of subqueries that use no outer columns, by the address of their plan.
     values: RefCell<BTreeMap<usize, Datum>>,
     rows: RefCell<BTreeMap<usize, Arc<SortedRows>>>,
@@ -130,23 +129,6 @@ impl Run {
             total_work: Some(Arc::default()),
         };
         Self::new(Vec::new(), limits)
-    }
-
-    /// Returns a compiled regular expression for this text.
-    pub(crate) fn regex(
-        &self,
-        pattern: &str,
-        flags: Flags,
-        subject: &str,
-    ) -> Result<Arc<Regex>, SqlError> {
-        let budget = self.budget.is_metered().then_some(&self.budget);
-        if let Some(budget) = budget {
-            // Finding all matches can take quadratic time.
-            budget.charge(subject.len().saturating_mul(4 + subject.len() / 64))?;
-        }
-        self.regexes.borrow_mut().get(pattern, flags, &|units| {
-            budget.map_or(Ok(()), |budget| budget.charge(units))
-        })
     }
 
     /// Starts the execution of a subquery.

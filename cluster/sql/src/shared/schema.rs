@@ -12,7 +12,7 @@ use crate::catalog::{
     RoleAttribute, Table,
 };
 use crate::ddl::expression_columns;
-use crate::expression::convert::parse_text;
+use crate::expression::convert::{find_clock_word, parse_text};
 use crate::expression::signature::{Function, Volatility};
 use crate::session::{Environment, Session};
 use crate::statement::StatementResult;
@@ -56,12 +56,7 @@ pub(crate) fn parse_stored_literal(
     target: &SqlType,
     environment: &Environment<'_>,
 ) -> Result<Datum, SqlError> {
-    let is_time = matches!(
-        target,
-        SqlType::Date | SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz
-    );
-    let word = text.trim().to_ascii_lowercase();
-    if is_time && ["now", "today", "tomorrow", "yesterday"].contains(&word.as_str()) {
+    if let Some(word) = find_clock_word(text, target) {
         return Err(unsupported(&format!("'{word}' as part of a definition"))
             .with_hint("Use now() or current_date."));
     }

@@ -1,6 +1,8 @@
 //! Type modifiers as PostgreSQL encodes them: `atttypmod`.
 
-use pyralog_types::{CharacterLimit, ColumnType, NumericModifier, SecondsPrecision};
+use pyralog_types::{
+    CharacterLimit, ColumnType, IntervalModifier, NumericModifier, SecondsPrecision,
+};
 
 use super::SqlType;
 
@@ -45,6 +47,7 @@ impl TypeModifier {
             | ColumnType::Timestamptz(precision) => {
                 seconds(*precision).map_or(Self::NONE, |digits| Self(digits.into()))
             }
+            ColumnType::Interval(Some(modifier)) => Self(modifier.encode()),
             ColumnType::Array(element) => Self::of(element),
             _ => Self::NONE,
         }
@@ -63,6 +66,7 @@ impl TypeModifier {
             SqlType::Char => ColumnType::Char(limit?),
             SqlType::Varchar => ColumnType::Varchar(limit),
             SqlType::Numeric => ColumnType::Numeric(length.and_then(numeric_modifier)),
+            SqlType::Interval => ColumnType::Interval(IntervalModifier::decode(self.0)),
             SqlType::Time => ColumnType::Time(seconds),
             SqlType::Timestamp => ColumnType::Timestamp(seconds),
             SqlType::Timestamptz => ColumnType::Timestamptz(seconds),

@@ -51,7 +51,7 @@ fn fixed_length(element_type: &ColumnType) -> Option<usize> {
         | ColumnType::Time(_)
         | ColumnType::Timestamp(_)
         | ColumnType::Timestamptz(_) => Some(8),
-        ColumnType::Interval | ColumnType::Uuid => Some(16),
+        ColumnType::Interval(_) | ColumnType::Uuid => Some(16),
         ColumnType::Numeric(_)
         | ColumnType::Text
         | ColumnType::Varchar(_)

@@ -66,12 +66,16 @@ impl Timestamp {
             return Some(self);
         }
         let mut sum = self;
-        if interval.months != 0 || interval.days != 0 {
+        for (months, days) in [(interval.months, 0), (0, interval.days)] {
+            if months == 0 && days == 0 {
+                continue;
+            }
             let date = Interval {
+                months,
+                days,
                 micros: 0,
-                ..interval
             };
-            sum = zone.to_utc(zone.to_local(self)?.checked_add(date)?)?;
+            sum = zone.to_utc(zone.to_local(sum)?.checked_add(date)?)?;
         }
         Self::new_finite(sum.get().checked_add(interval.micros)?)
     }
@@ -281,10 +285,11 @@ impl Interval {
     /// Converts time to days and days to months, and gives all parts one sign.
     pub fn justify(self) -> Option<Self> {
         let whole_days = i32::try_from(self.micros / MICROS_PER_DAY).ok()?;
-        let days = self.days.checked_add(whole_days)?;
+        let days = i64::from(self.days) + i64::from(whole_days);
+        let month = i64::from(DAYS_PER_MONTH);
         let mut justified = Self {
-            months: self.months.checked_add(days / DAYS_PER_MONTH)?,
-            days: days % DAYS_PER_MONTH,
+            months: i32::try_from(i64::from(self.months) + days / month).ok()?,
+            days: i32::try_from(days % month).ok()?,
             micros: self.micros % MICROS_PER_DAY,
         };
         let rest = (justified.days, justified.micros);

@@ -1,10 +1,7 @@
 //! Date and time in parts, for templates such as `YYYY-MM-DD`.
 
 use super::calendar::Civil;
-use super::{Interval, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
-
-/// Hours, minutes, seconds and microseconds.
-type ClockParts = (i64, i64, i64, i64);
+use super::{Date, Interval, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
 
 /// Date and time in parts.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +41,11 @@ impl CivilTime {
         Self::new(date, micros)
     }
 
+    /// Returns the parts of a finite date.
+    pub fn of_date(date: Date) -> Self {
+        Self::new(Civil::from_days(date.get().into()), 0)
+    }
+
     /// Returns the parts of an interval.
     pub fn of_interval(interval: Interval) -> Self {
         let date = Civil {
@@ -70,8 +72,7 @@ impl CivilTime {
     /// Returns the day of the year; for an interval, its days.
     pub fn day_of_year(&self, is_interval: bool) -> i64 {
         if is_interval {
-            // PostgreSQL counts 365.25 days for a year and 30 for a month.
-            self.year * 1_461 / 4 + self.month * 30 + self.day
+            (self.year * 12 + self.month) * 30 + self.day
         } else {
             self.date().day_of_year()
         }
@@ -91,84 +92,47 @@ impl CivilTime {
     pub fn julian_day(&self) -> i64 {
         self.date().days() - super::DAY_MIN
     }
+}
 
-    fn from_days(days: i64, time: ClockParts) -> Option<Timestamp> {
-        let (hour, minute, second, micros) = time;
-        let is_valid = (0..24).contains(&hour)
-            && (0..60).contains(&minute)
-            && (0..60).contains(&second)
-            && (0..MICROS_PER_SECOND).contains(&micros);
-        let time = hour * MICROS_PER_HOUR + minute * MICROS_PER_MINUTE + second * MICROS_PER_SECOND;
-        is_valid.then_some(())?;
-        Timestamp::from_civil(Civil::from_days(days), time + micros)
+impl Date {
+    fn from_days(days: i64) -> Option<Self> {
+        Self::new(i32::try_from(days).ok()?).filter(|date| date.is_finite())
     }
 
-    /// Returns the time on a day of the calendar.
-    pub fn from_date(year: i64, month: i64, day: i64, time: ClockParts) -> Option<Timestamp> {
+    /// Returns a day of the calendar, if it exists. The year 0 is 1 BC.
+    pub fn from_calendar(year: i64, month: i64, day: i64) -> Option<Self> {
         let date = Civil { year, month, day };
-        let is_valid = year.abs() < 10_000_000
+        let is_valid = i32::try_from(year).is_ok()
             && (1..=12).contains(&month)
             && (1..=date.days_in_month()).contains(&day);
-        is_valid.then_some(())?;
-        Self::from_days(date.days(), time)
+        Self::from_days(is_valid.then(|| date.days())?)
     }
 
-    /// Returns the time on a Julian day.
-    pub fn from_julian_day(day: i64, time: ClockParts) -> Option<Timestamp> {
-        let is_valid = (0..3_000_000_000).contains(&day);
-        is_valid.then_some(())?;
-        Self::from_days(day + super::DAY_MIN, time)
+    /// Returns a Julian day.
+    pub fn from_julian_day(day: i64) -> Option<Self> {
+        Self::from_days(day.checked_add(super::DAY_MIN)?)
     }
 
-    /// Returns the time on a day of a week. Other weeks than those of ISO 8601 begin on the first
-    /// day of the year.
-    pub fn from_week(
-        year: i64,
-        week: i64,
-        day: i64,
-        is_iso: bool,
-        time: ClockParts,
-    ) -> Option<Timestamp> {
-        let is_valid =
-            year.abs() < 10_000_000 && (1..=53).contains(&week) && (1..=7).contains(&day);
-        is_valid.then_some(())?;
-        let first = if is_iso {
-            Self::first_iso_day(year) + day - 1
-        } else {
-            first_day(year)
-        };
-        Self::from_days(first + (week - 1) * 7, time)
+    /// Returns a day of a year, counted from 1, if the year has it.
+    pub fn from_day_of_year(year: i64, day: i64) -> Option<Self> {
+        let date = Self::from_days((first_day(year)? - 1).checked_add(day)?)?;
+        (CivilTime::of_date(date).year == year).then_some(date)
     }
 
-    /// Returns the time on a day of the year.
-    pub fn from_day_of_year(
-        year: i64,
-        day: i64,
-        is_iso: bool,
-        time: ClockParts,
-    ) -> Option<Timestamp> {
-        let is_valid = year.abs() < 10_000_000 && (1..=371).contains(&day);
-        is_valid.then_some(())?;
-        let first = if is_iso {
-            Self::first_iso_day(year)
-        } else {
-            first_day(year)
-        };
-        Self::from_days(first + day - 1, time)
-    }
-
-    /// Returns the Monday of the first week of ISO 8601: the one with 4 January.
-    fn first_iso_day(year: i64) -> i64 {
-        let fourth = first_day(year) + 3;
-        fourth - (fourth + 3).rem_euclid(7)
+    /// Returns a day, counted from 1, of a year of ISO 8601, which begins with the week of 4 January.
+    /// The day may lie in another year.
+    pub fn from_iso_day(year: i64, day: i64) -> Option<Self> {
+        let fourth = first_day(year)? + 3;
+        let monday = fourth - (fourth + 3).rem_euclid(7);
+        Self::from_days((monday - 1).checked_add(day)?)
     }
 }
 
-fn first_day(year: i64) -> i64 {
+fn first_day(year: i64) -> Option<i64> {
     let date = Civil {
-        year,
+        year: i32::try_from(year).ok()?.into(),
         month: 1,
         day: 1,
     };
-    date.days()
+    Some(date.days())
 }

@@ -30,6 +30,8 @@ const WEEKDAY: u32 = 1 << 9;
 const HALF_OF_DAY: u32 = 1 << 10;
 const ERA: u32 = 1 << 11;
 const SPECIAL: u32 = 1 << 12;
+const ZONE_NAME: u32 = 1 << 13;
+const DAYLIGHT_SAVING: u32 = 1 << 14;
 
 /// Type that the input is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,14 +169,9 @@ impl Decoder<'_> {
         }
         let has_label = self.mode == Mode::Datetime && self.label.is_some();
         if !has_label && !text.starts_with(|first: char| first.is_ascii_digit()) {
-            match zone::parse_name(text) {
-                Ok(seconds) => self.zone_seconds = seconds,
-                Err(error) => {
-                    let named = TimeZone::find(text).filter(|_| self.mode == Mode::Datetime);
-                    self.named_zone = Some(named.ok_or(error)?);
-                }
-            }
-            return Ok(ZONE);
+            let unknown = || DatetimeError::UnknownZone(text.to_owned());
+            self.named_zone = Some(TimeZone::find_name(text).ok_or_else(unknown)?);
+            return Ok(ZONE | ZONE_NAME);
         }
         // A time without colons, and the offset of its time zone: `101500-08`.
         if has_label && self.label.take() != Some(Label::Time) || self.has(TIME) {
@@ -233,10 +230,21 @@ impl Decoder<'_> {
             self.zone_seconds = offset;
             return Ok(ZONE);
         }
-        let keyword = Keyword::find(text).ok_or(DatetimeError::Syntax)?;
+        let Some(keyword) = Keyword::find(text) else {
+            if let Some(zone) = TimeZone::find_changing_abbreviation(text) {
+                self.named_zone = Some(zone);
+                return Ok(ZONE);
+            }
+            self.named_zone = Some(TimeZone::find_name(text).ok_or(DatetimeError::Syntax)?);
+            return Ok(ZONE | ZONE_NAME);
+        };
         let is_datetime = self.mode == Mode::Datetime;
         match keyword {
             Keyword::Ignored => Ok(0),
+            Keyword::DaylightSaving => {
+                self.zone_seconds += 3_600;
+                Ok(DAYLIGHT_SAVING)
+            }
             Keyword::Midnight => {
                 (self.hour, self.minute, self.second) = (0, 0, 0);
                 self.zone_seconds = 0;
@@ -304,10 +312,13 @@ impl Decoder<'_> {
             Mode::Datetime => self.special.is_some() || self.has(DATE),
             Mode::TimeOnly => {
                 self.check_time()?;
-                self.has(TIME)
+                let needs_date = self.has(ZONE_NAME)
+                    && !self.named_zone.as_ref().is_some_and(TimeZone::is_fixed);
+                self.has(TIME) && (self.has(DATE) || !needs_date)
             }
         };
-        if !is_complete {
+        let has_offset = self.has(ZONE) && self.named_zone.is_none();
+        if !is_complete || self.has(DAYLIGHT_SAVING) && !has_offset {
             return Err(DatetimeError::Syntax);
         }
         Ok(Decoded {

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use super::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, write_seconds};
+use crate::modifier::{IntervalField, IntervalModifier};
 
 /// Span of time. For the order, a month has 30 days and a day has 24 hours, so different
 /// intervals can be equal.
@@ -22,6 +23,24 @@ impl Interval {
     pub fn comparable_micros(self) -> i128 {
         let days = i64::from(self.months) * 30 + i64::from(self.days);
         i128::from(days) * i128::from(MICROS_PER_DAY) + i128::from(self.micros)
+    }
+
+    /// Removes the fields below those of a modifier, and rounds the seconds; `None` after an overflow.
+    pub(crate) fn fit(mut self, modifier: IntervalModifier) -> Option<Self> {
+        match modifier.range().1 {
+            IntervalField::Year => {
+                (self.months, self.days, self.micros) = (self.months / 12 * 12, 0, 0)
+            }
+            IntervalField::Month => (self.days, self.micros) = (0, 0),
+            IntervalField::Day => self.micros = 0,
+            IntervalField::Hour => self.micros -= self.micros % MICROS_PER_HOUR,
+            IntervalField::Minute => self.micros -= self.micros % MICROS_PER_MINUTE,
+            IntervalField::Second => {}
+        }
+        if let Some(precision) = modifier.precision() {
+            self.micros = precision.round(self.micros)?;
+        }
+        Some(self)
     }
 }
 

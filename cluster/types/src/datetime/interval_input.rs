@@ -9,6 +9,7 @@ use super::interval::Interval;
 use super::keywords::Unit;
 use super::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 use crate::error::{Excerpt, InputError};
+use crate::modifier::{IntervalField, IntervalModifier};
 
 /// Parts that may occur only once: one bit for each unit, and those of a time with colons.
 type Parts = u32;
@@ -33,9 +34,13 @@ struct Sum {
 }
 
 impl Interval {
-    pub(crate) fn parse(text: &str) -> Result<Self, InputError> {
+    /// Parses an interval. The modifier gives the unit of a number that has none.
+    pub(crate) fn parse(
+        text: &str,
+        modifier: Option<IntervalModifier>,
+    ) -> Result<Self, InputError> {
         let input = || Excerpt::new(text);
-        let sum = parse_fields(text)
+        let sum = parse_fields(text, modifier)
             .or_else(|error| match error {
                 DatetimeError::Syntax => parse_iso_8601(text),
                 error => Err(error),
@@ -58,9 +63,25 @@ impl Interval {
 
 /// Parses numbers with units, from the last to the first, so that a unit comes before its
 /// number.
-fn parse_fields(text: &str) -> Result<Sum, DatetimeError> {
+fn parse_fields(text: &str, modifier: Option<IntervalModifier>) -> Result<Sum, DatetimeError> {
     let mut sum = Sum::default();
-    let mut unit = Unit::Second;
+    let range = modifier.map(IntervalModifier::range);
+    let mut unit = match range.map(|(_, last)| last) {
+        Some(IntervalField::Year) => Unit::Year,
+        Some(IntervalField::Month) => Unit::Month,
+        Some(IntervalField::Day) => Unit::Day,
+        Some(IntervalField::Hour) => Unit::Hour,
+        Some(IntervalField::Minute) => Unit::Minute,
+        Some(IntervalField::Second) | None => Unit::Second,
+    };
+    let has_no_hours = range == Some((IntervalField::Minute, IntervalField::Second));
+    let parse_clock_time = |text: &str| {
+        if has_no_hours && text.matches(':').count() == 1 {
+            parse_clock_time(&format!("0:{text}"))
+        } else {
+            parse_clock_time(text)
+        }
+    };
     let mut parts: Parts = 0;
     let mut is_ago = false;
     for field in split(text, INTERVAL_BYTES_MAX)?.iter().rev() {

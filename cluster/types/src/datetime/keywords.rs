@@ -10,6 +10,8 @@ pub(super) enum Keyword {
     Special(Special),
     /// Midnight UTC: `allballs`.
     Midnight,
+    /// `DST` after a zone, which adds an hour.
+    DaylightSaving,
     Month(i32),
     Weekday,
     Am,
@@ -81,6 +83,7 @@ impl Keyword {
             "-infinity" => Self::Special(Special::NegativeInfinity),
             "epoch" => Self::Special(Special::Epoch),
             "allballs" => Self::Midnight,
+            "dst" => Self::DaylightSaving,
             "jan" | "january" => Self::Month(1),
             "feb" | "february" => Self::Month(2),
             "mar" | "march" => Self::Month(3),

@@ -1,6 +1,7 @@
 //! Parts of dates and times: `extract` and `date_trunc`.
 
 use super::calendar::Civil;
+use super::keywords::significant;
 use super::time_zone::TimeZone;
 use super::{
     Date, Interval, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, Time,
@@ -48,11 +49,9 @@ pub enum PartError {
 impl Part {
     /// Finds a part by its name or abbreviation.
     pub fn find(name: &str) -> Option<Self> {
-        Some(match name.to_ascii_lowercase().as_str() {
-            "us" | "usec" | "usecs" | "usecond" | "useconds" | "microsecond" | "microseconds"
-            | "microsecon" => Self::Microseconds,
-            "ms" | "msec" | "msecs" | "msecond" | "mseconds" | "millisecond" | "milliseconds"
-            | "millisecon" => Self::Milliseconds,
+        Some(match significant(name).to_ascii_lowercase().as_str() {
+            "us" | "usec" | "usecs" | "usecond" | "useconds" | "microsecon" => Self::Microseconds,
+            "ms" | "msec" | "msecs" | "msecond" | "mseconds" | "millisecon" => Self::Milliseconds,
             "s" | "sec" | "secs" | "second" | "seconds" => Self::Second,
             "m" | "min" | "mins" | "minute" | "minutes" => Self::Minute,
             "h" | "hr" | "hrs" | "hour" | "hours" => Self::Hour,
@@ -71,8 +70,8 @@ impl Part {
             "j" | "jd" | "julian" => Self::Julian,
             "epoch" => Self::Epoch,
             "timezone" => Self::Timezone,
-            "timezone_h" | "timezone_hour" => Self::TimezoneHour,
-            "timezone_m" | "timezone_minute" => Self::TimezoneMinute,
+            "timezone_h" => Self::TimezoneHour,
+            "timezone_m" => Self::TimezoneMinute,
             _ => return None,
         })
     }
@@ -218,7 +217,7 @@ impl Timestamp {
             part,
             Part::Timezone | Part::TimezoneHour | Part::TimezoneMinute
         );
-        if is_unsupported {
+        if is_unsupported && self.is_finite() {
             return Err(PartError::Unsupported);
         }
         if !self.is_finite() {

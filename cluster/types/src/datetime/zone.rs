@@ -33,32 +33,35 @@ pub(super) fn parse_offset(text: &str) -> Result<i32, DatetimeError> {
     })
 }
 
-/// Parses the name of a time zone: one of UTC, or a POSIX one such as `XYZ+3`, which is three
-/// hours *behind* UTC.
-pub(super) fn parse_name(text: &str) -> Result<i32, DatetimeError> {
-    let unknown = || DatetimeError::UnknownZone(text.to_owned());
-    if matches!(text, "etc/utc" | "etc/gmt") {
-        return Ok(0);
+/// Splits a POSIX time zone such as `XYZ+3` or `<-03>+3` into its abbreviation and the rest.
+pub(super) fn split_posix_name(text: &str) -> (&str, &str) {
+    if let Some(quoted) = text.strip_prefix('<') {
+        return quoted.split_once('>').unwrap_or((text, ""));
     }
-    let start = text.find(|next: char| next.is_ascii_digit() || matches!(next, '+' | '-'));
-    let (_, offset) = text.split_at(start.ok_or_else(unknown)?);
+    let end = text.find(|next| matches!(next, '0'..='9' | '+' | '-' | ','));
+    text.split_at(end.unwrap_or(text.len()))
+}
+
+/// Parses the offset of a POSIX time zone, where `+3` is three hours *behind* UTC.
+pub(super) fn parse_posix_offset(text: &str) -> Option<i32> {
     let mut seconds = 0;
-    let mut parts = offset.trim_start_matches(['+', '-']).split(':');
-    for (unit, limit) in [(3_600, 7 * 24), (60, 60), (1, 60)] {
-        let part: i32 = parts.next().unwrap_or("0").parse().map_err(|_| unknown())?;
-        if !(0..limit).contains(&part) {
-            return Err(unknown());
+    let mut parts = text.strip_prefix(['+', '-']).unwrap_or(text).split(':');
+    for (unit, end) in [(3_600, 7 * 24), (60, 60), (1, 61)] {
+        let digits = parts.next().unwrap_or("0");
+        let part: i32 = digits.parse().ok()?;
+        if part >= end || digits.starts_with(['+', '-']) {
+            return None;
         }
         seconds += part * unit;
     }
-    if parts.next().is_some() {
-        return Err(unknown());
-    }
-    Ok(if offset.starts_with('-') {
-        seconds
-    } else {
-        -seconds
-    })
+    let sign = if text.starts_with('-') { 1 } else { -1 };
+    parts.next().is_none().then_some(sign * seconds)
+}
+
+/// Returns the zone of an abbreviation that has no fixed offset.
+pub(super) fn find_abbreviated_zone(word: &str) -> Option<&'static str> {
+    let found = ABBREVIATED_ZONES.iter().find(|(name, _)| *name == word);
+    found.map(|(_, zone)| *zone)
 }
 
 /// Returns the offset of a time zone abbreviation from UTC in seconds.
@@ -98,6 +101,28 @@ const ZONE_MINUTES: &[(&str, i32)] = &[
     ("wakt", 720), ("wast", 420), ("wat", 60), ("wdt", 540), ("wet", 0), ("wetdst", 60),
     ("wft", 720), ("wgst", -120), ("wgt", -180), ("xjt", 360), ("yapt", 600), ("yekst", 360),
     ("z", 0), ("zulu", 0),
+];
+
+/// The other abbreviations of that set, and their zones.
+#[rustfmt::skip]
+const ABBREVIATED_ZONES: &[(&str, &str)] = &[
+    ("amst", "Asia/Yerevan"), ("anast", "Asia/Anadyr"), ("anat", "Asia/Anadyr"),
+    ("arst", "America/Argentina/Buenos_Aires"), ("art", "America/Argentina/Buenos_Aires"),
+    ("azst", "Asia/Baku"), ("azt", "Asia/Baku"), ("ckt", "Pacific/Rarotonga"),
+    ("clt", "America/Santiago"), ("davt", "Antarctica/Davis"), ("easst", "Pacific/Easter"),
+    ("east", "Pacific/Easter"), ("fkst", "Atlantic/Stanley"), ("fkt", "Atlantic/Stanley"),
+    ("gest", "Asia/Tbilisi"), ("get", "Asia/Tbilisi"), ("gyt", "America/Guyana"),
+    ("iot", "Indian/Chagos"), ("irkst", "Asia/Irkutsk"), ("irkt", "Asia/Irkutsk"),
+    ("kgt", "Asia/Bishkek"), ("kost", "Pacific/Kosrae"), ("krast", "Asia/Krasnoyarsk"),
+    ("krat", "Asia/Krasnoyarsk"), ("lhdt", "Australia/Lord_Howe"), ("lint", "Pacific/Kiritimati"),
+    ("lkt", "Asia/Colombo"), ("magst", "Asia/Magadan"), ("magt", "Asia/Magadan"),
+    ("mawt", "Antarctica/Mawson"), ("msk", "Europe/Moscow"), ("novst", "Asia/Novosibirsk"),
+    ("novt", "Asia/Novosibirsk"), ("nut", "Pacific/Niue"), ("omsst", "Asia/Omsk"),
+    ("omst", "Asia/Omsk"), ("petst", "Asia/Kamchatka"), ("pett", "Asia/Kamchatka"),
+    ("pyt", "America/Asuncion"), ("sgt", "Asia/Singapore"), ("tkt", "Pacific/Fakaofo"),
+    ("tmt", "Asia/Ashgabat"), ("ulat", "Asia/Ulaanbaatar"), ("vet", "America/Caracas"),
+    ("vlast", "Asia/Vladivostok"), ("vlat", "Asia/Vladivostok"), ("volt", "Europe/Volgograd"),
+    ("yakst", "Asia/Yakutsk"), ("yakt", "Asia/Yakutsk"), ("yekt", "Asia/Yekaterinburg"),
 ];
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ impl Skipper<'_> {
             | ColumnType::Time(_)
             | ColumnType::Timestamp(_)
             | ColumnType::Timestamptz(_) => self.skip(8),
-            ColumnType::Interval => self.skip(10),
+            ColumnType::Interval(_) => self.skip(10),
             ColumnType::Uuid => self.skip(16),
             ColumnType::Numeric(_) => self.numeric(),
             ColumnType::Text | ColumnType::Varchar(_) | ColumnType::Char(_) => self.until(END),

@@ -199,11 +199,12 @@ pub fn scalar_type(name: &str) -> Option<ColumnType> {
         ColumnType::Time(None),
         ColumnType::Timestamp(None),
         ColumnType::Timestamptz(None),
-        ColumnType::Interval,
+        ColumnType::Interval(None),
         ColumnType::Uuid,
         ColumnType::Jsonb,
     ];
     let without_modifier = match (name.find('('), name.find(')')) {
+        _ if is_interval_with_fields(name) => "interval".to_owned(),
         (Some(start), Some(end)) if start < end => {
             format!("{}{}", &name[..start], &name[end + 1..])
         }
@@ -211,6 +212,14 @@ pub fn scalar_type(name: &str) -> Option<ColumnType> {
     };
     let mut scalars = scalars.into_iter();
     scalars.find(|scalar| scalar.to_string() == without_modifier)
+}
+
+/// Reports whether a name is like `interval day to second(3)`.
+fn is_interval_with_fields(name: &str) -> bool {
+    const WORDS: [&str; 7] = ["year", "month", "day", "hour", "minute", "second", "to"];
+    let name = name.trim_end_matches(|next| matches!(next, '(' | '0'..='6' | ')'));
+    let fields = name.strip_prefix("interval ");
+    fields.is_some_and(|fields| fields.split(' ').all(|word| WORDS.contains(&word)))
 }
 
 #[cfg(test)]

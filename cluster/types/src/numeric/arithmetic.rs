@@ -285,29 +285,15 @@ impl Numeric {
     }
 
     /// Returns the scale of a quotient: `select_div_scale` of PostgreSQL.
-    pub(super) fn quotient_scale(&self, divisor: &Self) -> u16 {
-        let ((weight, first), (divisor_weight, divisor_first)) =
-            (self.first_group(), divisor.first_group());
-        let weight = weight - divisor_weight - i64::from(first <= divisor_first);
-        let scale = SIGNIFICANT_DIGITS_MIN - weight * GROUP_DIGITS;
+    fn quotient_scale(&self, divisor: &Self) -> u16 {
+        let scale = significant_scale(self.first_group(), divisor.first_group());
         bounded_scale(scale, &[self, divisor])
     }
 
     /// Returns the position and value of the first group of four digits that is not zero. Groups
     /// are counted from the decimal point.
     pub(super) fn first_group(&self) -> (i64, u32) {
-        let Some(digits) = Digits::of(self).filter(|digits| !digits.is_zero()) else {
-            return (0, 0);
-        };
-        let weight = (digits.exponent() - 1).div_euclid(GROUP_DIGITS);
-        let count = (digits.exponent() - 1).rem_euclid(GROUP_DIGITS) + 1;
-        let first = (0..count).fold(0, |first, index| {
-            let digit = usize::try_from(index)
-                .ok()
-                .and_then(|index| digits.digits().get(index));
-            first * 10 + digit.map_or(0, |digit| u32::from(digit - b'0'))
-        });
-        (weight, first)
+        Digits::of(self).map_or((0, 0), |digits| first_group(&digits))
     }
 
     /// Returns the integral part of the quotient.
@@ -350,7 +336,7 @@ impl Numeric {
 
     /// Rounds to a number of digits after the decimal point; halves away from zero.
     pub fn round(&self, scale: i64) -> Result<Self, NumericOverflow> {
-        let scale = scale.clamp(-2_000, 2_000);
+        let scale = scale.clamp(i32::MIN.into(), NUMERIC_SCALE_MAX.into());
         let Some(mut digits) = Digits::of(self) else {
             return Ok(self.clone());
         };
@@ -360,13 +346,23 @@ impl Numeric {
 
     /// Removes the digits after a number of them after the decimal point.
     pub fn truncate(&self, scale: i64) -> Result<Self, NumericOverflow> {
-        let scale = scale.clamp(-2_000, 2_000);
+        let scale = scale.clamp(i32::MIN.into(), NUMERIC_SCALE_MAX.into());
         let Some(digits) = Digits::of(self) else {
             return Ok(self.clone());
         };
         let kept = usize::try_from(digits.exponent() + scale).unwrap_or(0);
         let kept = digits.digits()[..kept.min(digits.digits().len())].to_vec();
         Digits::new(digits.is_negative(), kept, digits.exponent()).into_numeric(scale.max(0))
+    }
+
+    /// Returns the mantissa, rounded to a scale, and the exponent of the scientific notation.
+    pub fn to_scientific(&self, scale: i64) -> Result<(Self, i64), NumericOverflow> {
+        let Some(digits) = Digits::of(self).filter(|digits| !digits.is_zero()) else {
+            return Ok((self.round(scale)?, 0));
+        };
+        let mut mantissa = Digits::new(digits.is_negative(), digits.digits().to_vec(), 1);
+        mantissa.round(scale);
+        Ok((mantissa.into_numeric(scale)?, digits.exponent() - 1))
     }
 
     /// Rounds down.
@@ -469,6 +465,28 @@ impl Numeric {
         let parsed = format!("{mantissa}e{exponent}").parse();
         parsed.expect("each float is in the range of numeric")
     }
+}
+
+/// Same as [`Numeric::first_group`], for any digits.
+pub(super) fn first_group(digits: &Digits) -> (i64, u32) {
+    if digits.is_zero() {
+        return (0, 0);
+    }
+    let weight = (digits.exponent() - 1).div_euclid(GROUP_DIGITS);
+    let count = (digits.exponent() - 1).rem_euclid(GROUP_DIGITS) + 1;
+    let first = (0..count).fold(0, |first, index| {
+        let digit = usize::try_from(index)
+            .ok()
+            .and_then(|index| digits.digits().get(index));
+        first * 10 + digit.map_or(0, |digit| u32::from(digit - b'0'))
+    });
+    (weight, first)
+}
+
+/// Returns the scale that gives a quotient enough digits, from the first groups of its operands.
+pub(super) fn significant_scale(dividend: (i64, u32), divisor: (i64, u32)) -> i64 {
+    let weight = dividend.0 - divisor.0 - i64::from(dividend.1 <= divisor.1);
+    SIGNIFICANT_DIGITS_MIN - weight * GROUP_DIGITS
 }
 
 /// Returns a scale between those of the operands and the limit.

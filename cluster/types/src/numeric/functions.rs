@@ -6,8 +6,8 @@
 use num_bigint::{BigInt, Sign};
 
 use super::arithmetic::{
-    GROUP_DIGITS, SIGNIFICANT_DIGITS_MIN, bounded_scale, compare_magnitude, divide_rounded,
-    power_of_ten,
+    GROUP_DIGITS, RESULT_SCALE_MAX, SIGNIFICANT_DIGITS_MIN, bounded_scale, compare_magnitude,
+    divide_rounded, power_of_ten,
 };
 use super::{Digits, Numeric, NumericOverflow};
 
@@ -23,17 +23,20 @@ const EXPONENT_MAX: f64 = 6_000.0;
 const EXTREME_EXPONENT: u32 = 40;
 
 /// Number with a fixed count of digits after the decimal point.
-#[derive(Clone, Copy)]
 struct Precision {
     digits: u32,
+    one: BigInt,
 }
 
 impl Precision {
-    fn one(self) -> BigInt {
-        power_of_ten(self.digits)
+    fn new(digits: u32) -> Self {
+        Self {
+            digits,
+            one: power_of_ten(digits),
+        }
     }
 
-    fn of(self, number: &Numeric) -> BigInt {
+    fn of(&self, number: &Numeric) -> BigInt {
         let (unscaled, scale) = number.to_parts().expect("callers pass finite numbers");
         let scale = u32::from(scale);
         if scale <= self.digits {
@@ -43,22 +46,22 @@ impl Precision {
         }
     }
 
-    fn multiply(self, one: &BigInt, two: &BigInt) -> BigInt {
-        one * two / self.one()
+    fn multiply(&self, one: &BigInt, two: &BigInt) -> BigInt {
+        one * two / &self.one
     }
 
-    fn divide(self, one: &BigInt, two: &BigInt) -> BigInt {
-        one * self.one() / two
+    fn divide(&self, one: &BigInt, two: &BigInt) -> BigInt {
+        one * &self.one / two
     }
 
-    fn sqrt(self, number: &BigInt) -> BigInt {
-        (number * self.one()).sqrt()
+    fn sqrt(&self, number: &BigInt) -> BigInt {
+        (number * &self.one).sqrt()
     }
 
     /// Returns the natural logarithm: takes roots until the number is close to 1, then adds the
     /// series of the inverse hyperbolic tangent.
-    fn ln(self, number: &BigInt) -> BigInt {
-        let one = self.one();
+    fn ln(&self, number: &BigInt) -> BigInt {
+        let one = self.one.clone();
         let mut root = number.clone();
         let mut doublings = 0_u32;
         while (&root - &one).magnitude() * 50_u32 > *one.magnitude() {
@@ -82,8 +85,8 @@ impl Precision {
 
     /// Returns the exponential: halves the number until it is small, adds the series, then
     /// squares the result as often.
-    fn exp(self, number: &BigInt) -> BigInt {
-        let one = self.one();
+    fn exp(&self, number: &BigInt) -> BigInt {
+        let one = self.one.clone();
         let mut small = number.clone();
         let mut halvings = 0;
         while small.magnitude() * 100_u32 > *one.magnitude() {
@@ -112,33 +115,6 @@ impl Numeric {
     pub fn factorial(number: u32) -> Result<Self, NumericOverflow> {
         let product = (2..=number).fold(BigInt::from(1), |product, factor| product * factor);
         Self::from_parts(&product, 0)
-    }
-
-    /// Returns the variance or standard deviation of numbers from their count, sum, and sum of
-    /// squares.
-    pub fn variance(
-        count: i64,
-        sum: &Self,
-        squares: &Self,
-        is_sample: bool,
-        is_root: bool,
-    ) -> Result<Self, NumericOverflow> {
-        if !sum.is_finite() || !squares.is_finite() {
-            return Ok(Self::NAN);
-        }
-        let all = Self::from(count);
-        let numerator = all.multiply(squares)?.subtract(&sum.multiply(sum)?)?;
-        if numerator.is_zero() || numerator.is_negative() {
-            return Ok(Self::from(0));
-        }
-        let divisor = all.multiply(&Self::from(count - i64::from(is_sample)))?;
-        let scale = numerator.quotient_scale(&divisor);
-        let variance = numerator.divide_to_scale(&divisor, scale)?;
-        if is_root {
-            variance.sqrt_rounded(scale)
-        } else {
-            Ok(variance)
-        }
     }
 
     /// Returns the square root of a number that is not negative.
@@ -187,9 +163,7 @@ impl Numeric {
             };
         }
         let integer_digits = u32::try_from(truncate(estimate.max(0.0) * 0.44)).unwrap_or(0);
-        let precision = Precision {
-            digits: u32::from(scale) + 2 * integer_digits + GUARD_DIGITS,
-        };
+        let precision = Precision::new(u32::from(scale) + integer_digits + GUARD_DIGITS);
         let result = precision.exp(&precision.of(self));
         Self::from_rounded(&result, precision.digits, scale)
     }
@@ -205,7 +179,7 @@ impl Numeric {
 
     fn ln_to_scale(&self, scale: u16) -> Result<Self, NumericOverflow> {
         let precision = self.ln_precision(scale.into());
-        let result = self.ln_fixed(precision);
+        let result = self.ln_fixed(&precision);
         Self::from_rounded(&result, precision.digits, scale)
     }
 
@@ -213,14 +187,12 @@ impl Numeric {
     fn ln_precision(&self, scale: u32) -> Precision {
         let exponent = Digits::of(self).map_or(0, |digits| digits.exponent());
         let digits = u32::try_from(exponent.abs()).unwrap_or(0);
-        Precision {
-            digits: scale + digits.min(EXTREME_EXPONENT) + GUARD_DIGITS,
-        }
+        Precision::new(scale + digits.min(EXTREME_EXPONENT) + GUARD_DIGITS)
     }
 
     /// Returns the natural logarithm with a precision. That of a very large or small number is the sum
     /// of the logarithms of its digits and of a power of ten, which needs fewer digits.
-    fn ln_fixed(&self, precision: Precision) -> BigInt {
+    fn ln_fixed(&self, precision: &Precision) -> BigInt {
         let exponent = Digits::of(self).map_or(0, |digits| digits.exponent());
         if exponent.unsigned_abs() <= EXTREME_EXPONENT.into() {
             return precision.ln(&precision.of(self));
@@ -233,7 +205,7 @@ impl Numeric {
         } else {
             divide_rounded(&unscaled, &power)
         };
-        precision.ln(&fraction) + precision.ln(&(precision.one() * 10)) * exponent
+        precision.ln(&fraction) + precision.ln(&(&precision.one * 10)) * exponent
     }
 
     /// Estimates the position of the first digit of the natural logarithm.
@@ -258,7 +230,7 @@ impl Numeric {
         #[expect(clippy::cast_precision_loss, reason = "exponents are below 2^18")]
         let exponent = (digits.exponent() - count) as f64;
         let estimate = libm::log(leading) + exponent * std::f64::consts::LN_10;
-        truncate(estimate.abs().log10())
+        truncate(libm::log10(estimate.abs()))
     }
 
     /// Returns the logarithm of a positive number to a positive base other than 1.
@@ -273,12 +245,12 @@ impl Numeric {
         }
         let weight = self.ln_weight() - base.ln_weight();
         let scale = bounded_scale(SIGNIFICANT_DIGITS_MIN - weight, &[self, base]);
-        let digits = u32::from(scale) + GUARD_DIGITS;
+        // A divisor close to zero magnifies the errors of both logarithms.
+        let lost = u32::try_from(-2 * base.ln_weight()).unwrap_or(0);
+        let digits = u32::from(scale) + lost + GUARD_DIGITS;
         let (one, two) = (self.ln_precision(digits), base.ln_precision(digits));
-        let precision = Precision {
-            digits: one.digits.max(two.digits),
-        };
-        let (one, two) = (self.ln_fixed(precision), base.ln_fixed(precision));
+        let precision = Precision::new(one.digits.max(two.digits));
+        let (one, two) = (self.ln_fixed(&precision), base.ln_fixed(&precision));
         Self::from_rounded(&precision.divide(&one, &two), precision.digits, scale)
     }
 
@@ -296,7 +268,7 @@ impl Numeric {
         if self.is_zero() {
             return Self::new(0, 16);
         }
-        let estimate = self.abs().ln()?.to_f64() * exponent.to_f64();
+        let estimate = self.abs().ln()?.multiply(exponent)?.to_f64();
         if estimate.abs() > EXPONENT_MAX * 1.003_4 {
             return if estimate > 0.0 {
                 Err(NumericOverflow)
@@ -306,9 +278,11 @@ impl Numeric {
         }
         let weight = truncate(estimate * LOG10_E);
         let scale = bounded_scale(SIGNIFICANT_DIGITS_MIN - weight, &[self, exponent]);
-        let digits = u32::from(scale) + 2 * u32::try_from(weight.max(0)).unwrap_or(0);
-        let precision = self.ln_precision(digits + GUARD_DIGITS);
-        let logarithm = precision.ln(&precision.of(&self.abs()));
+        let digits = u32::from(scale) + u32::try_from(weight.max(0)).unwrap_or(0);
+        // A large exponent magnifies the error of the logarithm.
+        let lost = Digits::of(exponent).map_or(0, |digits| digits.exponent().min(RESULT_SCALE_MAX));
+        let precision = self.ln_precision(digits + u32::try_from(lost).unwrap_or(0) + GUARD_DIGITS);
+        let logarithm = self.abs().ln_fixed(&precision);
         let product = precision.multiply(&logarithm, &precision.of(exponent));
         let result = precision.exp(&product);
         let is_odd = self.is_negative() && !exponent.remainder_is_zero(2);
@@ -324,7 +298,7 @@ impl Numeric {
     fn power_of_integer(&self, exponent: i32) -> Result<Self, NumericOverflow> {
         let scale = bounded_scale(SIGNIFICANT_DIGITS_MIN, &[self]);
         let Some(digits) = Digits::of(self).filter(|digits| !digits.is_zero()) else {
-            return Self::new(i128::from(exponent == 0), scale);
+            return Self::from(i64::from(exponent == 0)).round(scale.into());
         };
         if exponent == 0 {
             return Self::from(1).round(scale.into());

@@ -41,7 +41,7 @@ fn column_type(name: &str) -> ColumnType {
         "timestamp(0)" => ColumnType::Timestamp(SecondsPrecision::new(0)),
         "timestamptz" => ColumnType::Timestamptz(None),
         "timestamptz(3)" => ColumnType::Timestamptz(SecondsPrecision::new(3)),
-        "interval" => ColumnType::Interval,
+        "interval" => ColumnType::Interval(None),
         "uuid" => ColumnType::Uuid,
         "jsonb" => ColumnType::Jsonb,
         "mood" => ColumnType::Enum(mood().into()),

@@ -30,7 +30,7 @@ pub(crate) fn column_types() -> Vec<ColumnType> {
         ColumnType::Time(None),
         ColumnType::Timestamp(None),
         ColumnType::Timestamptz(None),
-        ColumnType::Interval,
+        ColumnType::Interval(None),
         ColumnType::Uuid,
         ColumnType::Jsonb,
         ColumnType::Enum(Arc::new(
@@ -138,7 +138,7 @@ pub(crate) fn datums(column_type: ColumnType) -> BoxedStrategy<Datum> {
             .boxed(),
         ColumnType::Timestamp(_) => timestamps.prop_map(Datum::Timestamp).boxed(),
         ColumnType::Timestamptz(_) => timestamps.prop_map(Datum::Timestamptz).boxed(),
-        ColumnType::Interval => prop_oneof![
+        ColumnType::Interval(_) => prop_oneof![
             (
                 -2..2_i32,
                 -60..60_i32,

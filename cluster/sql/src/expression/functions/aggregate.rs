@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pyralog_types::{Datum, Interval, Jsonb, Numeric, SqlError, SqlState};
+use pyralog_types::{Datum, Interval, Jsonb, Numeric, SqlError, SqlState, Variance};
 
 use super::operator::{checked_float, datetime_range, numeric, quotient};
 use super::{array, bytes, float, integer, json, text, text_datum, unexpected};
@@ -110,7 +110,7 @@ impl AggregateFunction {
                 Accumulator::Floats(Moments::default())
             }
             "stddev" | "stddev_pop" | "stddev_samp" | "variance" | "var_pop" | "var_samp" => {
-                Accumulator::Squares(0, Numeric::from(0), Numeric::from(0))
+                Accumulator::Variance(Variance::default())
             }
             "corr" | "covar_pop" | "covar_samp" => Accumulator::Pairs(Pairs::default()),
             "string_agg" => Accumulator::Text(None),
@@ -140,8 +140,7 @@ enum Accumulator {
     FloatSum(Option<f64>),
     Interval(Option<Interval>, i64),
     Floats(Moments),
-    /// Count, sum, and sum of squares.
-    Squares(i64, Numeric, Numeric),
+    Variance(Variance),
     Pairs(Pairs),
     Single(Option<Datum>),
     Text(Option<Vec<u8>>),
@@ -160,6 +159,7 @@ impl Moments {
     /// Adds a number by the method of Youngs and Cramer.
     fn add(&mut self, number: f64) -> Result<(), SqlError> {
         let before = self.count;
+        let can_be_infinite = number.is_infinite() || self.sum.is_infinite();
         self.count += 1.0;
         self.sum += number;
         if before > 0.0 {
@@ -167,7 +167,7 @@ impl Moments {
             self.squares += difference * difference / (self.count * before);
             let is_overflow = self.sum.is_infinite() || self.squares.is_infinite();
             if is_overflow {
-                checked_float(self.sum, number.is_infinite() || self.sum.is_nan(), true)?;
+                checked_float(f64::INFINITY, can_be_infinite, true)?;
                 self.squares = f64::NAN;
             }
         } else if !number.is_finite() {
@@ -186,7 +186,9 @@ struct Pairs {
 }
 
 impl Pairs {
-    fn add(&mut self, x: f64, y: f64) {
+    fn add(&mut self, x: f64, y: f64) -> Result<(), SqlError> {
+        let was_infinite = [(x, self.x.sum), (y, self.y.sum)]
+            .map(|(next, sum)| next.is_infinite() || sum.is_infinite());
         let before = self.x.count;
         let count = before + 1.0;
         (self.x.count, self.y.count) = (count, count);
@@ -201,14 +203,27 @@ impl Pairs {
         } else if !x.is_finite() || !y.is_finite() {
             self.products = f64::NAN;
         }
+        for (moments, can_be_infinite) in [&mut self.x, &mut self.y].into_iter().zip(was_infinite) {
+            checked_float(moments.sum, can_be_infinite, true)?;
+            checked_float(moments.squares, can_be_infinite, true)?;
+            if !moments.sum.is_finite() {
+                moments.squares = f64::NAN;
+            }
+        }
+        if checked_float(self.products, was_infinite.contains(&true), true)?.is_infinite() {
+            self.products = f64::NAN;
+        }
+        Ok(())
     }
 }
 
 /// Combines the value so far with the next one.
 fn combine(name: &str, found: &Datum, next: &Datum, types: &CallTypes) -> Result<Datum, SqlError> {
     Ok(match name {
+        "max" | "min" if matches!(found, Datum::Char(_)) && found == next => found.clone(),
+        // Of other equal values, such as 1.0 and 1.00, the last one stays.
         "max" => found.max(next).clone(),
-        "min" => found.min(next).clone(),
+        "min" => next.min(found).clone(),
         "bool_and" | "every" => Datum::Bool(super::bool(found)? && super::bool(next)?),
         "bool_or" => Datum::Bool(super::bool(found)? || super::bool(next)?),
         _ => {
@@ -226,13 +241,23 @@ fn combine(name: &str, found: &Datum, next: &Datum, types: &CallTypes) -> Result
 /// Returns what an aggregate keeps of a row until the end.
 fn collected_value(
     name: &str,
+    is_first: bool,
     arguments: &[Datum],
     types: &CallTypes,
     environment: &Environment<'_>,
 ) -> Result<Datum, SqlError> {
     let from = |index: usize| types.arguments.get(index).unwrap_or(&SqlType::Text);
     Ok(match name {
-        "json_agg" => text_datum(json::to_json(&arguments[0], from(0), environment)?)?,
+        "json_agg" => {
+            // Rows and arrays begin a new line, except as the first item.
+            let is_structured = matches!(arguments[0], Datum::Array(_) | Datum::Record(_));
+            let indent = if is_structured && !is_first {
+                "\n "
+            } else {
+                ""
+            };
+            text_datum(indent.to_owned() + &json::to_json(&arguments[0], from(0), environment)?)?
+        }
         "jsonb_agg" => json::jsonb_datum(json::to_jsonb(&arguments[0], from(0), environment)?),
         "json_object_agg" => {
             let key = json::key_text(&arguments[0], from(0), environment)?;
@@ -299,17 +324,10 @@ impl AggregateState {
                 *count += 1;
             }
             Accumulator::Floats(moments) => moments.add(float(&arguments[0])?)?,
-            Accumulator::Squares(count, sum, squares) => {
-                let number = to_numeric(&arguments[0])?;
-                let range = |_| SqlError::out_of_range("numeric");
-                *count += 1;
-                *sum = sum.add(&number).map_err(range)?;
-                let square = number.multiply(&number).map_err(range)?;
-                *squares = squares.add(&square).map_err(range)?;
-            }
+            Accumulator::Variance(variance) => variance.add(&to_numeric(&arguments[0])?),
             Accumulator::Pairs(pairs) => {
                 let (y, x) = (float(&arguments[0])?, float(&arguments[1])?);
-                pairs.add(x, y);
+                pairs.add(x, y)?;
             }
             Accumulator::Single(found) => {
                 let next = &arguments[0];
@@ -343,7 +361,8 @@ impl AggregateState {
                 return Ok(joined.as_ref().map_or(0, Vec::len) - before);
             }
             Accumulator::Values(values) => {
-                let value = collected_value(name, arguments, types, environment)?;
+                let value =
+                    collected_value(name, values.is_empty(), arguments, types, environment)?;
                 let bytes = crate::query::datum_bytes(&value);
                 values.push(value);
                 return Ok(bytes);
@@ -378,13 +397,9 @@ impl AggregateState {
             }
             Accumulator::Interval(sum, _) => Ok(sum.map_or(Datum::Null, Datum::Interval)),
             Accumulator::Floats(moments) => Ok(finish_floats(name, moments, is_sample)),
-            Accumulator::Squares(count, sum, squares) => {
-                if count <= i64::from(is_sample) {
-                    return Ok(Datum::Null);
-                }
-                let is_root = name.starts_with("std");
-                numeric(Numeric::variance(count, &sum, &squares, is_sample, is_root))
-            }
+            Accumulator::Variance(variance) => variance
+                .finish(is_sample, name.starts_with("std"))
+                .map_or(Ok(Datum::Null), numeric),
             Accumulator::Pairs(pairs) => Ok(finish_pairs(name, &pairs)),
             Accumulator::Single(found) => Ok(found.unwrap_or(Datum::Null)),
             Accumulator::Text(None) => Ok(Datum::Null),
@@ -460,9 +475,8 @@ fn finish_values(name: &str, values: &[Datum], direct: &[Datum]) -> Outcome {
         }
         _ => match direct.first() {
             Some(Datum::Array(fractions)) => {
-                let results = fractions.elements().iter();
-                let results = results.map(|fraction| percentile(name, values, fraction));
-                array::build(results.collect::<Result<_, _>>()?)
+                let results = fractions.try_map(|fraction| percentile(name, values, fraction))?;
+                Ok(Datum::Array(Arc::new(results)))
             }
             Some(fraction) => percentile(name, values, fraction),
             None => Ok(Datum::Null),

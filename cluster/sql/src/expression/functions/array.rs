@@ -571,29 +571,23 @@ fn enum_label(
 
 /// Writes a number of bytes with a unit.
 fn size_text(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let bytes = match &arguments[0] {
-        Datum::Numeric(number) => number
-            .to_i64()
-            .ok_or_else(|| SqlError::out_of_range("bigint"))?,
-        number => integer(number)?,
-    };
-    let mut size = bytes;
-    let mut unit = "bytes";
-    let mut is_half = false;
+    let bytes = crate::expression::convert::to_numeric(&arguments[0])?;
+    let overflow = || SqlError::out_of_range("numeric");
+    let (mut rounded, mut unit, mut unit_bytes) = (bytes.clone(), "bytes", 1_i64);
     for next in ["kB", "MB", "GB", "TB", "PB"] {
-        let limit = if is_half { 20 * 1_024 - 1 } else { 10 * 1_024 };
-        if size.saturating_abs() < limit {
+        if rounded.abs() < 10_240_i64.into() {
             break;
         }
-        // Sizes are kept in half units, so that the last step rounds.
-        size >>= if is_half { 10 } else { 9 };
-        is_half = true;
-        unit = next;
+        (unit, unit_bytes) = (next, unit_bytes * 1_024);
+        let half = if bytes.is_negative() {
+            -unit_bytes / 2
+        } else {
+            unit_bytes / 2
+        };
+        let shifted = bytes.add(&half.into()).map_err(|_| overflow())?;
+        rounded = shifted
+            .divide_truncated(&unit_bytes.into())
+            .map_err(|_| overflow())?;
     }
-    let rounded = if is_half {
-        i64::midpoint(size, i64::from(size > 0))
-    } else {
-        size
-    };
     text_datum(format!("{rounded} {unit}"))
 }

@@ -159,9 +159,6 @@ fn encode(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
 fn encode_base64(input: &[u8]) -> String {
     let mut encoded = String::new();
     for (index, group) in input.chunks(3).enumerate() {
-        if index > 0 && index * 4 % BASE64_LINE_CHARACTERS == 0 {
-            encoded.push('\n');
-        }
         let byte = |index: usize| u32::from(group.get(index).copied().unwrap_or(0));
         let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
         for position in 0..4 {
@@ -172,6 +169,9 @@ fn encode_base64(input: &[u8]) -> String {
             } else {
                 char::from(BASE64[index])
             });
+        }
+        if group.len() == 3 && ((index + 1) * 4).is_multiple_of(BASE64_LINE_CHARACTERS) {
+            encoded.push('\n');
         }
     }
     encoded

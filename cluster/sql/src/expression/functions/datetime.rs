@@ -1,7 +1,7 @@
 //! Functions of dates and times.
 
 use pyralog_types::{
-    CivilTime, Date, Datum, Interval, Numeric, Part, PartError, SqlError, SqlState, Time, TimeZone,
+    ColumnType, Date, Datum, Interval, Part, PartError, SqlError, SqlState, Time, TimeZone,
     Timestamp,
 };
 
@@ -10,7 +10,7 @@ use super::format_number::{format_number, parse_number};
 use super::operator::{datetime_range, interval};
 use super::parse_datetime::parse_moment;
 use super::{Functions, float, integer, text, text_datum, unexpected};
-use crate::expression::convert::{convert, to_numeric};
+use crate::expression::convert::{convert, to_i64};
 use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
 
@@ -51,13 +51,7 @@ pub(super) const FUNCTIONS: Functions = &[
         interval(span(&arguments[0])?.justify())
     }),
     ("make_date", |_, arguments| {
-        let time = make_timestamp(arguments, (0, 0, 0.0));
-        time.map(|time| Datum::Date(Date::from_timestamp(time)))
-            .map_err(|_| {
-                let [year, month, day] = [0, 1, 2].map(|index| arguments[index].to_string());
-                let message = format!("date field value out of range: {year}-{month}-{day}");
-                SqlError::new(SqlState::DATETIME_OVERFLOW, message)
-            })
+        make_date(arguments).map(Datum::Date)
     }),
     ("make_interval", make_interval),
     ("make_time", |_, arguments| {
@@ -88,7 +82,7 @@ pub(super) const FUNCTIONS: Functions = &[
         );
         let local = make_timestamp(arguments, time)?;
         let zone = match arguments.get(6) {
-            Some(name) => find_zone(text(name)?)?,
+            Some(name) => TimeZone::parse_offset_or_name(text(name)?)?,
             None => invocation.evaluator.environment.session.time_zone().clone(),
         };
         let utc = zone
@@ -99,12 +93,12 @@ pub(super) const FUNCTIONS: Functions = &[
     ("overlaps", overlaps),
     ("timezone", timezone),
     ("to_char", to_char),
-    ("to_date", |invocation, arguments| {
-        let (time, _) = read_moment(invocation, arguments)?;
-        Ok(Datum::Date(Date::from_timestamp(time)))
+    ("to_date", |_, arguments| {
+        let moment = parse_moment(text(&arguments[0])?, text(&arguments[1])?)?;
+        Ok(Datum::Date(moment.date))
     }),
     ("to_number", |_, arguments| {
-        parse_number(text(&arguments[0])?, text(&arguments[1])?).map(Datum::Numeric)
+        parse_number(text(&arguments[0])?, text(&arguments[1])?)
     }),
     ("to_timestamp", to_timestamp),
 ];
@@ -175,7 +169,8 @@ fn date_bin(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         let message = "timestamps cannot be binned into intervals containing months or years";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    let stride = i64::try_from(stride.comparable_micros()).unwrap_or(i64::MAX);
+    let stride =
+        i64::try_from(stride.comparable_micros()).map_err(|_| datetime_range("interval"))?;
     if stride <= 0 {
         let message = "stride must be greater than zero";
         return Err(SqlError::new(SqlState::DATETIME_OVERFLOW, message));
@@ -195,8 +190,12 @@ fn date_bin(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
 }
 
 /// Returns the part with a name, for a value of a type.
-fn find_part(name: &str, sql_type: &SqlType) -> Result<Part, SqlError> {
-    Part::find(name).ok_or_else(|| {
+fn find_part(
+    name: &str,
+    sql_type: &SqlType,
+    is_known: impl Fn(&Part) -> bool,
+) -> Result<Part, SqlError> {
+    Part::find(name).filter(is_known).ok_or_else(|| {
         let unit = name.to_ascii_lowercase();
         SqlError::parameter(format!(
             "unit \"{unit}\" not recognized for type {sql_type}"
@@ -218,7 +217,11 @@ fn part_error(error: PartError, name: &str, sql_type: &SqlType) -> SqlError {
 fn extract(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let sql_type = &invocation.types.arguments[1];
     let name = text(&arguments[0])?;
-    let part = find_part(name, sql_type)?;
+    let part = if name.eq_ignore_ascii_case("mm") {
+        Part::Minute
+    } else {
+        find_part(name, sql_type, |_| true)?
+    };
     let zone = invocation.evaluator.environment.session.time_zone();
     let value = match &arguments[1] {
         Datum::Date(date) if invocation.name == "date_part" => {
@@ -251,7 +254,9 @@ fn date_trunc(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         return Ok(time.clone());
     }
     let name = text(&arguments[0])?;
-    let part = find_part(name, sql_type)?;
+    let part = find_part(name, sql_type, |part| {
+        !(Part::DayOfWeek..=Part::Epoch).contains(part)
+    })?;
     let session = invocation.evaluator.environment.session;
     let truncated = match &arguments[1] {
         Datum::Timestamp(time) => time.truncate(part).map(Datum::Timestamp),
@@ -266,14 +271,19 @@ fn date_trunc(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     truncated.map_err(|error| part_error(error, name, sql_type))
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "the range is checked")]
-fn clock_micros(hour: i64, minute: i64, seconds: f64) -> Option<i64> {
-    let is_valid =
-        (0..=24).contains(&hour) && (0..60).contains(&minute) && (0.0..=60.0).contains(&seconds);
-    is_valid.then(|| (hour * 60 + minute) * 60_000_000 + (seconds * 1e6).round_ties_even() as i64)
+/// Converts seconds to the nearest microsecond.
+fn to_micros(seconds: f64) -> Option<i64> {
+    to_i64(&Datum::Float8(seconds * 1e6), &SqlType::Int8).ok()
 }
 
-fn make_timestamp(arguments: &[Datum], time: (i64, i64, f64)) -> Result<Timestamp, SqlError> {
+fn clock_micros(hour: i64, minute: i64, seconds: f64) -> Option<i64> {
+    let micros = to_micros(seconds)?;
+    let is_valid =
+        (0..=24).contains(&hour) && (0..60).contains(&minute) && (0..=60_000_000).contains(&micros);
+    is_valid.then(|| (hour * 60 + minute) * 60_000_000 + micros)
+}
+
+fn make_date(arguments: &[Datum]) -> Result<Date, SqlError> {
     let [year, month, day] = [0, 1, 2].map(|index| integer(&arguments[index]));
     let (year, month, day) = (year?, month?, day?);
     let range = || {
@@ -285,34 +295,39 @@ fn make_timestamp(arguments: &[Datum], time: (i64, i64, f64)) -> Result<Timestam
     }
     // Negative years are BC.
     let astronomical = if year < 0 { year + 1 } else { year };
-    let date = CivilTime::from_date(astronomical, month, day, (0, 0, 0, 0));
-    let micros = clock_micros(time.0, time.1, time.2).ok_or_else(|| {
-        let message = format!(
-            "time field value out of range: {}:{:02}:{}",
-            time.0, time.1, time.2
-        );
-        SqlError::new(SqlState::DATETIME_OVERFLOW, message)
-    })?;
+    Date::from_calendar(astronomical, month, day).ok_or_else(range)
+}
+
+fn make_timestamp(arguments: &[Datum], time: (i64, i64, f64)) -> Result<Timestamp, SqlError> {
+    let date = make_date(arguments)?;
+    let time = clock_micros(time.0, time.1, time.2)
+        .and_then(Time::new)
+        .ok_or_else(|| {
+            let message = format!(
+                "time field value out of range: {}:{:02}:{}",
+                time.0, time.1, time.2
+            );
+            SqlError::new(SqlState::DATETIME_OVERFLOW, message)
+        })?;
+    at_time(date, time.get())
+}
+
+/// Returns the time some microseconds after the midnight of a day.
+fn at_time(date: Date, micros: i64) -> Result<Timestamp, SqlError> {
     let time = Interval {
         micros,
         ..Interval::ZERO
     };
-    let sum = date.ok_or_else(range)?.checked_add(time);
+    let sum = date
+        .to_timestamp()
+        .and_then(|midnight| midnight.checked_add(time));
     sum.ok_or_else(|| datetime_range("timestamp"))
 }
 
 fn make_interval(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let part = |index: usize| integer(&arguments[index]);
     let [years, months, weeks, days, hours, minutes] = [0, 1, 2, 3, 4, 5].map(part);
-    let seconds = float(&arguments[6])?;
-    if !seconds.is_finite() {
-        return Err(datetime_range("interval"));
-    }
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "too large numbers are out of range"
-    )]
-    let micros = (seconds * 1e6).round_ties_even() as i64;
+    let micros = to_micros(float(&arguments[6])?).ok_or_else(|| datetime_range("interval"))?;
     let time = (hours? * 60 + minutes?).checked_mul(60_000_000);
     let time = time.and_then(|time| time.checked_add(micros));
     interval(time.and_then(|micros| {
@@ -422,24 +437,12 @@ fn to_char(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         }
         Datum::Interval(interval) => Moment::of_interval(*interval),
         Datum::Timestamp(_) | Datum::Timestamptz(_) => return Ok(Datum::Null),
-        number => return text_datum(format_number(&to_numeric(number)?, template)?),
+        number => return text_datum(format_number(number, template)?),
     };
     if template.is_empty() {
         return Ok(Datum::Null);
     }
-    text_datum(format_moment(&moment, template))
-}
-
-/// Reads a time that a template describes.
-fn read_moment(
-    invocation: &Invocation<'_>,
-    arguments: &[Datum],
-) -> Result<(Timestamp, Option<i32>), SqlError> {
-    let (subject, template) = (text(&arguments[0])?, text(&arguments[1])?);
-    // Each field may read the rest of the text.
-    let cost = subject.len().saturating_mul(template.len()) / 4;
-    invocation.evaluator.run.budget.charge(cost)?;
-    parse_moment(subject, template)
+    text_datum(format_moment(&moment, template)?)
 }
 
 fn to_timestamp(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
@@ -452,12 +455,15 @@ fn to_timestamp(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
                 Timestamp::NEGATIVE_INFINITY
             }));
         }
-        let micros = Numeric::from_f64((seconds * 1e6).round_ties_even(), 17).to_i64();
+        // PostgreSQL rounds the distance from the year 2000.
+        let micros = to_micros(seconds - 946_684_800.0)
+            .and_then(|micros| micros.checked_add(946_684_800_000_000));
         let time = micros.and_then(Timestamp::new_finite).ok_or_else(range)?;
         return Ok(Datum::Timestamptz(time));
     }
-    let (local, offset) = read_moment(invocation, arguments)?;
-    let time = match offset {
+    let moment = parse_moment(text(&arguments[0])?, text(&arguments[1])?)?;
+    let local = at_time(moment.date, moment.micros)?;
+    let time = match moment.offset {
         Some(offset) => TimeZone::from_offset(offset).to_utc(local),
         None => invocation
             .evaluator
@@ -466,5 +472,6 @@ fn to_timestamp(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             .time_zone()
             .to_utc(local),
     };
-    time.map(Datum::Timestamptz).ok_or_else(range)
+    let time = Datum::Timestamptz(time.ok_or_else(range)?);
+    Ok(ColumnType::Timestamptz(moment.precision).fit(time)?)
 }

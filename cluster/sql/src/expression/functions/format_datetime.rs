@@ -1,8 +1,9 @@
 //! `to_char`, `to_date` and `to_timestamp`: dates and times in the form of a template.
 
-use pyralog_types::{CivilTime, Interval, TimeZone, Timestamp, offset_text};
+use pyralog_types::{CivilTime, Interval, SqlError, SqlState, TimeZone, Timestamp};
 
 use super::format_number::ordinal_suffix;
+use super::template::{check_length, strip_keyword, strip_literal};
 
 pub(super) const MONTHS: [&str; 12] = [
     "January",
@@ -47,7 +48,9 @@ pub(super) enum Field {
     DayOfWeek,
     IsoDayOfWeek,
     /// Fraction of a second with a number of digits.
-    Fraction(u32),
+    Fraction(u8),
+    /// `FX`: the input after it has no additional blanks.
+    Exact,
     Hour12,
     Hour24,
     IsoWeek,
@@ -72,7 +75,7 @@ pub(super) enum Field {
 }
 
 /// Names of the fields; those that begin like others come first.
-pub(super) const FIELDS: &[(&str, Field)] = &[
+const FIELDS: &[(&str, Field)] = &[
     ("A.D.", Field::Era(true)),
     ("A.M.", Field::HalfOfDay(true)),
     ("AD", Field::Era(false)),
@@ -91,6 +94,7 @@ pub(super) const FIELDS: &[(&str, Field)] = &[
     ("FF4", Field::Fraction(4)),
     ("FF5", Field::Fraction(5)),
     ("FF6", Field::Fraction(6)),
+    ("FX", Field::Exact),
     ("HH24", Field::Hour24),
     ("HH12", Field::Hour12),
     ("HH", Field::Hour12),
@@ -148,93 +152,70 @@ impl Case {
 /// Part of a template.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Element {
-    Field {
-        field: Field,
-        /// Set for `FM`: without blanks and zeros in front.
-        is_short: bool,
-        /// Set for `TH`; whether in lower case.
-        ordinal: Option<bool>,
-        case: Case,
-    },
+    Keyword(Keyword),
     /// Character, and whether it was in quotes.
     Literal(char, bool),
 }
 
-/// Template, and whether it has `FX`.
-pub(super) struct Template {
-    pub(super) elements: Vec<Element>,
-    pub(super) is_exact: bool,
+/// Field with its modifiers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Keyword {
+    pub(super) field: Field,
+    pub(super) name: &'static str,
+    /// Set for `FM`: without blanks and zeros in front.
+    pub(super) is_short: bool,
+    /// Set for `TH`; whether in lower case.
+    pub(super) ordinal: Option<bool>,
+    case: Case,
 }
 
-pub(super) fn parse_template(text: &str) -> Template {
+pub(super) fn parse_template(text: &str) -> Result<Vec<Element>, SqlError> {
+    check_length(text)?;
     let mut elements = Vec::new();
-    let mut is_exact = false;
     let mut rest = text;
-    while let Some(next) = rest.chars().next() {
-        let starts = |name: &str| {
-            let start = rest.get(..name.len());
-            start.is_some_and(|start| start.eq_ignore_ascii_case(name))
-        };
-        if next == '"' {
-            let mut characters = rest[1..].chars();
-            loop {
-                match characters.next() {
-                    None | Some('"') => break,
-                    Some('\\') => {
-                        elements.extend(characters.next().map(|next| Element::Literal(next, true)));
-                    }
-                    Some(next) => elements.push(Element::Literal(next, true)),
-                }
-            }
-            rest = characters.as_str();
-            continue;
-        }
-        if rest.starts_with("\\\"") {
-            elements.push(Element::Literal('"', true));
-            rest = &rest[2..];
-            continue;
-        }
-        if starts("FX") {
-            is_exact = true;
-            rest = &rest[2..];
-            continue;
-        }
-        let is_short = starts("FM");
-        if is_short || starts("TM") {
-            rest = &rest[2..];
-        }
+    while !rest.is_empty() {
+        let (short, translated) = (strip_keyword(rest, "FM"), strip_keyword(rest, "TM"));
+        rest = short.or(translated).unwrap_or(rest);
+        let is_capital = ["Day", "Dy", "Mon"]
+            .iter()
+            .any(|name| rest.starts_with(name));
         let found = FIELDS.iter().find(|(name, _)| {
-            let start = rest.get(..name.len());
-            start.is_some_and(|start| start.eq_ignore_ascii_case(name))
+            strip_keyword(rest, name).is_some()
+                || is_capital
+                    && rest[..1] == name[..1]
+                    && rest[1..].starts_with(&name[1..].to_ascii_lowercase())
         });
-        let Some((name, field)) = found else {
-            if let Some(next) = rest.chars().next() {
-                elements.push(Element::Literal(next, false));
-                rest = &rest[next.len_utf8()..];
-            }
+        let Some(&(name, field)) = found else {
+            let is_quoted = rest.starts_with('"');
+            rest = strip_literal(rest, |next| {
+                elements.push(Element::Literal(next, is_quoted))
+            });
             continue;
         };
-        let mut letters = rest.chars();
-        let case = match (letters.next(), letters.find(char::is_ascii_alphabetic)) {
-            (Some(first), _) if first.is_ascii_lowercase() => Case::Lower,
-            (_, Some(second)) if second.is_ascii_lowercase() => Case::Capital,
-            _ => Case::Upper,
+        let case = if is_capital {
+            Case::Capital
+        } else if rest.starts_with(name) {
+            Case::Upper
+        } else {
+            Case::Lower
         };
         rest = &rest[name.len()..];
-        let ordinal = match rest.get(..2) {
-            Some("TH") => Some(false),
-            Some("th") => Some(true),
-            _ => None,
-        };
-        rest = &rest[if ordinal.is_some() { 2 } else { 0 }..];
-        elements.push(Element::Field {
-            field: *field,
+        let ordinal = strip_keyword(rest, "TH").map(|_| rest.starts_with('t'));
+        if ordinal.is_some() || rest.starts_with("SP") {
+            rest = &rest[2..];
+        }
+        // Translated names have no padding.
+        let is_short = short.is_some()
+            || translated.is_some() && matches!(field, Field::DayName | Field::MonthName);
+        elements.push(Element::Keyword(Keyword {
+            field,
+            name,
             is_short,
             ordinal,
             case,
-        });
+        }));
     }
-    Template { elements, is_exact }
+    Ok(elements)
 }
 
 /// Date and time to format.
@@ -280,8 +261,11 @@ impl Moment {
         };
         let last_digits = |year: i64, digits: usize| {
             let modulus = [1, 10, 100, 1_000][digits.min(3)];
-            if digits == 4 { year } else { year % modulus }
+            let number = if digits == 4 { year } else { year % modulus };
+            (number, digits + usize::from(year < 0 && digits > 1))
         };
+        // The sign takes a place of its own.
+        let signed = |number: i64| (number, 2 + usize::from(number < 0));
         Some(match field {
             Field::Century => {
                 let year = time.year;
@@ -292,26 +276,26 @@ impl Moment {
                 } else {
                     year / 100 - 1
                 };
-                (century, 2)
+                signed(century)
             }
             Field::DayOfYear => (time.day_of_year(self.is_interval), 3),
             Field::IsoDayOfYear => (time.iso_day_of_year(), 3),
             Field::Day => (time.day, 2),
             Field::DayOfWeek => (time.day_of_week() + 1, 1),
             Field::IsoDayOfWeek => ((time.day_of_week() + 6) % 7 + 1, 1),
-            Field::Hour12 => (hour12, 2),
-            Field::Hour24 => (time.hour, 2),
+            Field::Hour12 => (hour12, signed(time.hour).1),
+            Field::Hour24 => signed(time.hour),
             Field::IsoWeek => (time.iso_week().1, 2),
-            Field::IsoYear(digits) => (last_digits(self.year(time.iso_week().0), digits), digits),
+            Field::IsoYear(digits) => last_digits(self.year(time.iso_week().0), digits),
             Field::Julian => (time.julian_day(), 1),
-            Field::Minute => (time.minute, 2),
-            Field::Month => (time.month, 2),
-            Field::Quarter => ((time.month - 1) / 3 + 1, 1),
-            Field::Second => (time.second, 2),
+            Field::Minute => signed(time.minute),
+            Field::Month => signed(time.month),
+            Field::Quarter if time.month != 0 => ((time.month - 1) / 3 + 1, 1),
+            Field::Second => signed(time.second),
             Field::SecondOfDay => (time.hour * 3_600 + time.minute * 60 + time.second, 1),
             Field::Week => ((time.day_of_year(self.is_interval) - 1) / 7 + 1, 2),
             Field::WeekOfMonth => ((time.day - 1) / 7 + 1, 1),
-            Field::Year(digits) => (last_digits(self.year(time.year), digits), digits),
+            Field::Year(digits) => last_digits(self.year(time.year), digits),
             _ => return None,
         })
     }
@@ -335,6 +319,9 @@ impl Moment {
                 .unwrap_or("")
         };
         let offset = self.zone.1;
+        let sign = if offset < 0 { '-' } else { '+' };
+        let (hours, minutes) = (offset.abs() / 3_600, offset.abs() / 60 % 60);
+        let width = if is_short { 1 } else { 2 };
         match field {
             Field::Era(has_points) => match (time.year > 0, has_points) {
                 (true, false) => case.apply("AD"),
@@ -342,7 +329,7 @@ impl Moment {
                 (false, false) => case.apply("BC"),
                 (false, true) => case.apply("B.C."),
             },
-            Field::HalfOfDay(has_points) => match (time.hour.rem_euclid(24) < 12, has_points) {
+            Field::HalfOfDay(has_points) => match (time.hour % 24 < 12, has_points) {
                 (true, false) => case.apply("AM"),
                 (true, true) => case.apply("A.M."),
                 (false, false) => case.apply("PM"),
@@ -355,14 +342,26 @@ impl Moment {
                 let month = name(&MONTHS, time.month - 1);
                 case.apply(month.get(..3).unwrap_or_default())
             }
-            Field::RomanMonth => padded(name(&ROMAN_MONTHS, time.month - 1), 4),
-            Field::Zone => case.apply(&self.zone.0),
-            Field::Offset => offset_text(offset),
-            Field::ZoneHour => {
-                let sign = if offset < 0 { '-' } else { '+' };
-                format!("{sign}{:02}", offset.abs() / 3_600)
+            Field::RomanMonth if time.month != 0 || time.year != 0 => {
+                // Negative intervals count back from December.
+                let is_negative = time.month < 0 || time.month == 0 && time.year < 0;
+                padded(
+                    name(
+                        &ROMAN_MONTHS,
+                        (time.month - i64::from(!is_negative)).rem_euclid(12),
+                    ),
+                    4,
+                )
             }
-            Field::ZoneMinute => format!("{:02}", offset.abs() / 60 % 60),
+            Field::Fraction(digits) => {
+                let fraction = time.micros / 10_i64.pow(6 - u32::from(digits));
+                format!("{fraction:0width$}", width = usize::from(digits))
+            }
+            Field::Zone => case.apply(&self.zone.0),
+            Field::Offset if offset % 3_600 != 0 => format!("{sign}{hours:0width$}:{minutes:02}"),
+            Field::Offset => format!("{sign}{hours:0width$}"),
+            Field::ZoneHour => format!("{sign}{hours:02}"),
+            Field::ZoneMinute => format!("{minutes:02}"),
             Field::YearWithComma => {
                 let year = self.year(time.year);
                 format!("{},{:03}", year / 1_000, year % 1_000)
@@ -373,43 +372,57 @@ impl Moment {
 }
 
 /// Writes a date and time into a template.
-pub(super) fn format_moment(moment: &Moment, template: &str) -> String {
+pub(super) fn format_moment(moment: &Moment, template: &str) -> Result<String, SqlError> {
     let mut formatted = String::new();
-    for element in parse_template(template).elements {
-        let (field, is_short, ordinal, case) = match element {
+    for element in parse_template(template)? {
+        let keyword = match element {
             Element::Literal(literal, _) => {
                 formatted.push(literal);
                 continue;
             }
-            Element::Field {
-                field,
-                is_short,
-                ordinal,
-                case,
-            } => (field, is_short, ordinal, case),
+            Element::Keyword(keyword) => keyword,
         };
-        let text = if let Field::Fraction(digits) = field {
-            let fraction = moment.time.micros / 10_i64.pow(6 - digits);
-            let width = usize::try_from(digits).unwrap_or(6);
-            format!("{fraction:0width$}")
-        } else {
-            match moment.number(field) {
-                Some((number, _)) if is_short => number.to_string(),
-                // A sign takes a place of its own.
-                Some((number, width)) if number < 0 => {
-                    format!("{number:0width$}", width = width + 1)
-                }
-                Some((number, width)) => format!("{number:0width$}"),
-                None => moment.word(field, case, is_short),
-            }
+        let field = keyword.field;
+        let is_zone = matches!(
+            field,
+            Field::Zone | Field::ZoneHour | Field::ZoneMinute | Field::Offset
+        );
+        if moment.is_interval {
+            check_interval_field(keyword, is_zone)?;
+        }
+        let text = match moment.number(field) {
+            Some((number, _)) if keyword.is_short => number.to_string(),
+            Some((number, width)) => format!("{number:0width$}"),
+            None => moment.word(field, keyword.case, keyword.is_short),
         };
-        let is_number = text.ends_with(|last: char| last.is_ascii_digit());
+        let is_number = !is_zone && text.ends_with(|last: char| last.is_ascii_digit());
         formatted.push_str(&text);
-        if let Some(is_lower) = ordinal.filter(|_| is_number) {
+        if let Some(is_lower) = keyword.ordinal.filter(|_| is_number) {
             formatted.push_str(&ordinal_suffix(&text, is_lower));
         }
     }
-    formatted
+    Ok(formatted)
+}
+
+/// Refuses the fields that need a day of the calendar.
+fn check_interval_field(keyword: Keyword, is_zone: bool) -> Result<(), SqlError> {
+    match keyword.field {
+        Field::IsoDayOfYear | Field::IsoWeek | Field::IsoYear(_) | Field::Julian => {
+            let feature = format!("formatting field \"{}\" for an interval", keyword.name);
+            return Err(SqlError::unsupported(feature));
+        }
+        Field::Era(_)
+        | Field::DayName
+        | Field::DayAbbreviation
+        | Field::DayOfWeek
+        | Field::IsoDayOfWeek
+        | Field::MonthName
+        | Field::MonthAbbreviation => {}
+        _ if is_zone => {}
+        _ => return Ok(()),
+    }
+    let message = "invalid format specification for an interval value";
+    Err(SqlError::new(SqlState::DATETIME_FORMAT, message))
 }
 
 /// Returns the abbreviation and offset of a zone at a time.

@@ -3,7 +3,17 @@
 //! The template is read twice: first for its number of digits, then it is filled. The rules about
 //! blanks, signs and zeros are those of PostgreSQL, which follow Oracle.
 
-use pyralog_types::{Numeric, SqlError, SqlState};
+mod parse;
+
+use pyralog_types::{Datum, Numeric, SqlError, SqlState};
+
+pub(super) use self::parse::parse_number;
+use super::template::{check_length, strip_keyword, strip_literal};
+use crate::expression::convert::{integer, to_f64, to_i64, to_numeric};
+use crate::sql_type::SqlType;
+
+/// Length of the longest Roman numeral.
+const ROMAN_WIDTH: usize = 15;
 
 /// Part of a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +32,10 @@ enum Element {
     Roman(bool),
     Scale,
     Exponent,
+    Fill,
+    Blank,
+    /// Keyword without an effect.
+    Ignored,
     Literal(char),
 }
 
@@ -35,10 +49,12 @@ enum LocaleSign {
 /// Template with the counts of its digits.
 struct Template {
     elements: Vec<Element>,
+    /// Distinct elements other than literals.
+    keywords: Vec<Element>,
     before: usize,
     after: usize,
     scaled: usize,
-    has_scale: bool,
+
     has_point: bool,
     /// Position of the first `0`, and the count of digits up to the last one.
     first_zero: Option<usize>,
@@ -50,16 +66,27 @@ struct Template {
 
 impl Template {
     fn has(&self, element: Element) -> bool {
-        self.elements.contains(&element)
+        self.keywords.contains(&element)
+    }
+
+    /// Reports whether `MI`, `PL` or `SG` gives the sign a fixed position.
+    fn has_fixed_sign(&self) -> bool {
+        self.has(Element::Minus) || self.has(Element::Plus) || self.has(Element::PlusOrMinus)
+    }
+
+    fn is_roman(&self) -> bool {
+        self.has(Element::Roman(false)) || self.has(Element::Roman(true))
     }
 
     fn parse(text: &str) -> Result<Self, SqlError> {
+        check_length(text)?;
         let mut template = Self {
             elements: Vec::new(),
+            keywords: Vec::new(),
             before: 0,
             after: 0,
             scaled: 0,
-            has_scale: false,
+
             has_point: false,
             first_zero: None,
             last_zero: 0,
@@ -68,27 +95,49 @@ impl Template {
             digits_before_sign: 0,
         };
         let mut rest = text;
-        while let Some(next) = rest.chars().next() {
-            if let Some(after) = rest.strip_prefix('"') {
-                let end = after.find('"').unwrap_or(after.len());
-                template
-                    .elements
-                    .extend(after[..end].chars().map(Element::Literal));
-                rest = after.get(end + 1..).unwrap_or_default();
-                continue;
-            }
-            let (element, length) = find_element(rest);
-            rest = &rest[length.max(next.len_utf8())..];
-            match element {
-                None => template.is_filled = true,
-                Some(element) => template.add(element)?,
+        while !rest.is_empty() {
+            if let Some((element, after)) = strip_element(rest) {
+                if let Some(message) = template.conflict(element) {
+                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+                }
+                template.add(element);
+                rest = after;
+            } else {
+                rest = strip_literal(rest, |next| template.elements.push(Element::Literal(next)));
             }
         }
         Ok(template)
     }
 
-    fn add(&mut self, element: Element) -> Result<(), SqlError> {
+    /// Returns the reason why an element cannot follow those so far.
+    fn conflict(&self, element: Element) -> Option<&'static str> {
+        let (has_sign, has_bracket) = (self.has(Element::Sign), self.has(Element::Bracket));
+        let has_scale = self.has(Element::Scale);
+        let is_signed = has_sign || has_bracket || self.has_fixed_sign();
+        let has_mode = has_scale || self.is_filled || self.is_roman() || self.has(Element::Blank);
+        Some(match element {
+            _ if self.has(Element::Exponent) => "\"EEEE\" must be the last pattern used",
+            Element::Nine | Element::Zero if has_bracket => "digits must be ahead of \"PR\"",
+            Element::Point if self.has_point => "multiple decimal points",
+            Element::Point if has_scale => "cannot use a decimal point after \"V\"",
+            Element::Scale if self.has_point => "cannot use \"V\" after a decimal point",
+            Element::Sign if is_signed => "cannot use \"S\" after another sign",
+            Element::Minus | Element::Plus | Element::PlusOrMinus if has_sign => {
+                "cannot use another sign after \"S\""
+            }
+            Element::Bracket if has_sign || self.has_fixed_sign() => {
+                "cannot use \"PR\" after another sign"
+            }
+            Element::Exponent if is_signed || has_mode => {
+                "\"EEEE\" is incompatible with other formats"
+            }
+            _ => return None,
+        })
+    }
+
+    fn add(&mut self, element: Element) {
         match element {
+            Element::Nine if self.has(Element::Scale) => self.scaled += 1,
             Element::Nine | Element::Zero => {
                 if element == Element::Zero {
                     if self.first_zero.is_none() && !self.has_point {
@@ -96,21 +145,15 @@ impl Template {
                     }
                     self.last_zero = self.before + self.after + 1;
                 }
-                if self.has_scale {
-                    self.scaled += 1;
-                } else if self.has_point {
+                if self.has_point {
                     self.after += 1;
                 } else {
                     self.before += 1;
                 }
             }
-            Element::Point => {
-                if self.has_point {
-                    return Err(syntax("multiple decimal points"));
-                }
-                self.has_point = true;
-            }
-            Element::Scale => self.has_scale = true,
+            Element::Point => self.has_point = true,
+            Element::Fill => self.is_filled = true,
+            Element::Blank if self.before + self.after > 0 => return,
             Element::Sign if self.has_point => self.sign = LocaleSign::After,
             Element::Sign => {
                 self.sign = LocaleSign::Before;
@@ -118,54 +161,42 @@ impl Template {
             }
             _ => {}
         }
-        self.elements.push(element);
-        Ok(())
-    }
-}
-
-fn syntax(message: &str) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, message)
-}
-
-/// Returns the element at the start of a template and its length; `None` for `FM`.
-fn find_element(text: &str) -> (Option<Element>, usize) {
-    const ELEMENTS: &[(&str, Option<Element>)] = &[
-        ("EEEE", Some(Element::Exponent)),
-        ("FM", None),
-        ("MI", Some(Element::Minus)),
-        ("PL", Some(Element::Plus)),
-        ("PR", Some(Element::Bracket)),
-        ("RN", Some(Element::Roman(false))),
-        ("SG", Some(Element::PlusOrMinus)),
-        ("TH", Some(Element::Ordinal(false))),
-        ("D", Some(Element::Point)),
-        (".", Some(Element::Point)),
-        ("G", Some(Element::Group)),
-        (",", Some(Element::Group)),
-        ("L", Some(Element::Currency)),
-        ("S", Some(Element::Sign)),
-        ("V", Some(Element::Scale)),
-        ("9", Some(Element::Nine)),
-        ("0", Some(Element::Zero)),
-    ];
-    let upper = text
-        .chars()
-        .take(4)
-        .collect::<String>()
-        .to_ascii_uppercase();
-    for (name, element) in ELEMENTS {
-        if upper.starts_with(name) {
-            let is_lower = text.starts_with(|first: char| first.is_ascii_lowercase());
-            let element = match element {
-                Some(Element::Ordinal(_)) => Some(Element::Ordinal(is_lower)),
-                Some(Element::Roman(_)) => Some(Element::Roman(is_lower)),
-                element => *element,
-            };
-            return (element, name.len());
+        if !self.has(element) {
+            self.keywords.push(element);
         }
+        self.elements.push(element);
     }
-    let literal = text.chars().next().unwrap_or(' ');
-    (Some(Element::Literal(literal)), literal.len_utf8())
+}
+
+/// Returns the keyword at the start of a template, and the rest.
+fn strip_element(text: &str) -> Option<(Element, &str)> {
+    const ELEMENTS: &[(&str, Element)] = &[
+        ("B", Element::Blank),
+        ("C", Element::Ignored),
+        ("SP", Element::Ignored),
+        ("rn", Element::Roman(true)),
+        ("th", Element::Ordinal(true)),
+        ("EEEE", Element::Exponent),
+        ("FM", Element::Fill),
+        ("MI", Element::Minus),
+        ("PL", Element::Plus),
+        ("PR", Element::Bracket),
+        ("RN", Element::Roman(false)),
+        ("SG", Element::PlusOrMinus),
+        ("TH", Element::Ordinal(false)),
+        ("D", Element::Point),
+        (".", Element::Point),
+        ("G", Element::Group),
+        (",", Element::Group),
+        ("L", Element::Currency),
+        ("S", Element::Sign),
+        ("V", Element::Scale),
+        ("9", Element::Nine),
+        ("0", Element::Zero),
+    ];
+    ELEMENTS
+        .iter()
+        .find_map(|(name, element)| Some((*element, strip_keyword(text, name)?)))
 }
 
 /// Number while it is being written into a template.
@@ -182,9 +213,10 @@ struct Writer<'template> {
     is_started: bool,
     /// Last digit that counts, if trailing zeros are removed.
     last_relevant: Option<usize>,
-    sign: LocaleSign,
     count: usize,
     text: String,
+    /// Length of the text when the digits ran out. PostgreSQL ends the result there.
+    end: Option<usize>,
 }
 
 impl Writer<'_> {
@@ -206,8 +238,8 @@ impl Writer<'_> {
         if self.is_sign_written || !starts || self.is_blank_zero() && !self.ends_with_point() {
             return;
         }
-        if self.sign != LocaleSign::None {
-            if self.sign == LocaleSign::Before {
+        if self.template.sign != LocaleSign::None {
+            if self.template.sign == LocaleSign::Before {
                 self.text.push(if self.is_negative { '-' } else { '+' });
                 self.is_sign_written = true;
             }
@@ -224,6 +256,7 @@ impl Writer<'_> {
     }
 
     fn write_digit(&mut self, element: Element) {
+        self.is_started = false;
         self.write_sign();
         let has_zeros = self
             .template
@@ -240,7 +273,7 @@ impl Writer<'_> {
             match self.digits.get(self.position).copied() {
                 Some('.') if self.ends_with_point() && !self.template.is_filled => {}
                 Some('.') => self.text.push('.'),
-                Some(digit) => {
+                digit => {
                     let is_irrelevant = self.last_relevant.is_some_and(|last| self.position > last);
                     if is_irrelevant && element != Element::Zero {
                     } else if self.is_blank_zero() {
@@ -249,36 +282,46 @@ impl Writer<'_> {
                         } else if self.ends_with_point() {
                             self.text.push('0');
                         }
-                    } else {
+                    } else if let Some(digit) = digit {
                         self.text.push(digit);
                         self.is_started = true;
+                    } else {
+                        self.end.get_or_insert(self.text.len());
                     }
                 }
-                None => {}
             }
-            self.position += 1;
+            self.position = self.digits.len().min(self.position + 1);
         }
-        let mut end =
-            self.count + usize::from(self.blanks > 0) + usize::from(self.template.has_point);
-        if self.last_relevant.is_some_and(|last| last == self.position) {
-            end = self.index;
-        }
-        if self.index + 1 == end {
+        let end = self.count + usize::from(self.blanks > 0) + usize::from(self.template.has_point);
+        if self.index + 2 == end && self.last_relevant != Some(self.position) {
             if self.is_sign_written && self.template.has(Element::Bracket) {
                 self.text.push(if self.is_negative { '>' } else { ' ' });
-            } else if self.sign == LocaleSign::After {
+            } else if self.template.sign == LocaleSign::After {
                 self.text.push(if self.is_negative { '-' } else { '+' });
             }
         }
         self.index += 1;
     }
 
-    fn write(&mut self) {
+    fn write(mut self) -> Result<String, SqlError> {
+        let is_roman = self.template.is_roman();
+        let digits: String = self.digits.iter().collect();
         let sign = if self.is_negative { '-' } else { '+' };
         let is_filled = self.template.is_filled;
         for element in &self.template.elements {
             match element {
-                Element::Nine | Element::Zero | Element::Point => self.write_digit(*element),
+                Element::Nine | Element::Zero | Element::Point if !is_roman => {
+                    self.write_digit(*element)
+                }
+                Element::Roman(is_lower) => {
+                    let width: usize = if is_filled { 0 } else { ROMAN_WIDTH };
+                    self.text += &" ".repeat(width.saturating_sub(digits.len()));
+                    self.text += &if *is_lower {
+                        digits.to_lowercase()
+                    } else {
+                        digits.clone()
+                    };
+                }
                 Element::Group if self.is_started => self.text.push(','),
                 Element::Minus if self.is_negative => self.text.push('-'),
                 Element::Plus if !self.is_negative => self.text.push('+'),
@@ -289,17 +332,23 @@ impl Writer<'_> {
                 Element::PlusOrMinus => self.text.push(sign),
                 Element::Literal(literal) => self.text.push(*literal),
                 Element::Ordinal(is_lower) => {
-                    let has_ordinal = !self.is_negative
+                    let has_ordinal = !is_roman
+                        && !self.is_negative
                         && !self.template.has_point
                         && self.digits.first() != Some(&'#');
                     if has_ordinal {
-                        let digits: String = self.digits.iter().collect();
+                        if !digits.ends_with(|last: char| last.is_ascii_digit()) {
+                            let message = format!("\"{digits}\" is not a number");
+                            return Err(SqlError::new(SqlState::INVALID_TEXT, message));
+                        }
                         self.text.push_str(&ordinal_suffix(&digits, *is_lower));
                     }
                 }
                 _ => {}
             }
         }
+        self.text.truncate(self.end.unwrap_or(usize::MAX));
+        Ok(self.text)
     }
 }
 
@@ -320,87 +369,57 @@ pub(super) fn ordinal_suffix(digits: &str, is_lower: bool) -> String {
 }
 
 /// Writes a number into a template.
-pub(super) fn format_number(number: &Numeric, template: &str) -> Result<String, SqlError> {
+pub(super) fn format_number(number: &Datum, template: &str) -> Result<String, SqlError> {
     let mut template = Template::parse(template)?;
-    let overflow = |_| SqlError::out_of_range("numeric");
-    let roman = template.elements.iter().find_map(|element| match element {
-        Element::Roman(is_lower) => Some(*is_lower),
-        _ => None,
-    });
-    if let Some(is_lower) = roman {
-        let roman = roman_numeral(number.to_i64()).unwrap_or_else(|| "#".repeat(15));
-        let roman = if is_lower {
-            roman.to_lowercase()
-        } else {
-            roman
-        };
-        return Ok(if template.is_filled {
-            roman
-        } else {
-            format!("{roman:>15}")
-        });
-    }
     if template.has(Element::Exponent) {
-        return Ok(scientific(number, template.after));
+        return scientific(number, &template);
     }
-    let mut number = number.clone();
-    if template.scaled > 0 {
-        let factor =
-            Numeric::from(10).power(&Numeric::from(i64::try_from(template.scaled).unwrap_or(0)));
-        number = factor
-            .and_then(|factor| number.multiply(&factor))
-            .map_err(overflow)?;
-        template.before += template.scaled;
-    }
-    let after = i64::try_from(template.after).unwrap_or(i64::MAX);
-    let text = number.round(after).map_err(overflow)?.to_string();
-    let is_negative = text.starts_with('-');
-    let mut digits: Vec<char> = text.trim_start_matches('-').chars().collect();
-    let before = digits
-        .iter()
-        .position(|digit| *digit == '.')
-        .unwrap_or(digits.len());
-    if before > template.before || !number.is_finite() {
-        digits = vec!['#'; template.before + template.after + 1];
-        digits[template.before] = '.';
-        if !template.has_point {
-            digits.truncate(template.before);
+    template.before += template.scaled;
+    let text = if template.is_roman() {
+        if template.has_fixed_sign() {
+            return Err(SqlError::unsupported("a sign together with \"RN\""));
         }
+        let rounded = to_i64(number, &SqlType::Int4);
+        if matches!(number, Datum::Numeric(_) | Datum::Int8(_)) {
+            integer(rounded.clone()?, &SqlType::Int4)?;
+        }
+        roman_numeral(rounded.ok()).unwrap_or_else(|| "#".repeat(ROMAN_WIDTH))
+    } else {
+        decimal(number, &mut template)?
+    };
+    let is_negative = text.starts_with('-');
+    let mut digits = text.trim_start_matches('-').to_owned();
+    let before = digits.find('.').unwrap_or(digits.len());
+    if before > template.before && !template.is_roman() {
+        digits = format!(
+            "{}.{}",
+            "#".repeat(template.before),
+            "#".repeat(template.after)
+        );
     }
     let blanks = template.before.saturating_sub(before);
-    let (has_plus, has_minus) = (
-        template.has(Element::Plus) || template.has(Element::PlusOrMinus),
-        template.has(Element::Minus) || template.has(Element::PlusOrMinus),
-    );
-    let is_sign_written = if has_plus || has_minus {
-        has_minus
+    let is_sign_written = if template.has_fixed_sign() {
+        template.has(Element::Minus) || template.has(Element::PlusOrMinus)
+    } else if !is_negative && template.is_filled {
+        template
+            .keywords
+            .retain(|element| *element != Element::Bracket);
+        template.sign == LocaleSign::None
     } else {
-        !is_negative && template.is_filled && template.sign == LocaleSign::None
+        false
     };
-    let is_at_end =
-        template.sign == LocaleSign::Before && template.before == template.digits_before_sign;
-    let sign = if is_at_end {
-        LocaleSign::After
-    } else {
-        template.sign
-    };
-    let last_relevant = (template.is_filled && template.has_point).then(|| {
-        let point = digits
-            .iter()
-            .position(|digit| *digit == '.')
-            .unwrap_or(digits.len());
-        let last = digits
-            .iter()
-            .rposition(|digit| *digit != '0')
-            .unwrap_or(0)
-            .max(point);
-        if template.last_zero > blanks {
-            last.max(template.last_zero - blanks)
-        } else {
-            last
-        }
-    });
-    let mut writer = Writer {
+    if template.sign == LocaleSign::Before && template.before == template.digits_before_sign {
+        template.sign = LocaleSign::After;
+    }
+    let last_relevant =
+        (template.is_filled && template.has_point && digits.contains('.')).then(|| {
+            let last_zero = template
+                .last_zero
+                .saturating_sub(blanks)
+                .min(digits.len() - 1);
+            last_zero.max(digits.trim_end_matches('0').len() - 1)
+        });
+    let writer = Writer {
         template: &template,
         position: 0,
         blanks,
@@ -409,52 +428,79 @@ pub(super) fn format_number(number: &Numeric, template: &str) -> Result<String, 
         is_sign_written,
         is_started: false,
         last_relevant,
-        sign,
-        count: (template.after + template.before).saturating_sub(1)
-            + usize::from(!is_sign_written && blanks == 0),
-        digits,
+        count: template.after + template.before + usize::from(!is_sign_written && blanks == 0),
+        digits: digits.chars().collect(),
         text: String::new(),
+        end: None,
     };
-    writer.write();
-    Ok(writer.text)
+    writer.write()
 }
 
-fn scientific(number: &Numeric, digits: usize) -> String {
-    if !number.is_finite() {
-        return format!(" #.{}", "#".repeat(digits + 4));
+/// Returns a number with the decimals of a template. A floating-point number reduces them to those
+/// that are significant.
+fn decimal(number: &Datum, template: &mut Template) -> Result<String, SqlError> {
+    let factor: Numeric = format!("1e{}", template.scaled).parse()?;
+    let (float, significant) = match number {
+        #[expect(
+            clippy::cast_possible_truncation,
+            reason = "PostgreSQL calculates like this"
+        )]
+        Datum::Float4(number) => (f64::from(number * factor.to_f64() as f32), 6_usize),
+        Datum::Float8(number) => (number * factor.to_f64(), 15),
+        _ => {
+            let after = i64::try_from(template.after).unwrap_or(i64::MAX);
+            let scaled = to_numeric(number)?
+                .multiply(&factor)
+                .and_then(|scaled| scaled.round(after));
+            let scaled = super::operator::numeric(scaled)?;
+            // An integer is scaled within its type.
+            let own = match number {
+                Datum::Int4(_) => SqlType::Int4,
+                Datum::Int8(_) => SqlType::Int8,
+                _ => return Ok(scaled.to_string()),
+            };
+            integer(to_i64(&Datum::Numeric(factor), &own)?, &own)?;
+            integer(to_i64(&scaled, &own)?, &own)?;
+            return Ok(scaled.to_string());
+        }
+    };
+    let fixed = |number: f64, decimals: usize| {
+        if number.is_finite() {
+            format!("{number:.decimals$}")
+        } else {
+            Datum::Float8(number).to_string()
+        }
+    };
+    template.after = template
+        .after
+        .min(significant.saturating_sub(fixed(float.abs(), 0).len()));
+    Ok(fixed(float, template.after))
+}
+
+fn scientific(number: &Datum, template: &Template) -> Result<String, SqlError> {
+    let exact = to_numeric(number)?;
+    let decimals = template.after;
+    if !exact.is_finite() {
+        return Ok(format!(
+            " {}.{}",
+            "#".repeat(template.before),
+            "#".repeat(decimals + 4)
+        ));
     }
-    let is_negative = number.is_negative();
-    // All digits in the notation of the standard library, which rounds exact decimals.
-    let text = number.abs().to_string().replace('.', "");
-    let significant = text.trim_start_matches('0');
-    let point = number.to_string().trim_start_matches('-').find('.');
-    let integer_digits = point.unwrap_or(text.len());
-    let zeros = text.len() - significant.len();
-    let exponent =
-        i64::try_from(integer_digits).unwrap_or(0) - i64::try_from(zeros).unwrap_or(0) - 1;
-    let (mantissa, exponent) = if significant.is_empty() {
-        (Numeric::from(0), 0)
+    let (mantissa, exponent) = if matches!(number, Datum::Numeric(_) | Datum::Int8(_)) {
+        let scientific = exact.to_scientific(i64::try_from(decimals).unwrap_or(i64::MAX));
+        let (mantissa, exponent) = scientific.map_err(|_| SqlError::out_of_range("numeric"))?;
+        (mantissa.to_string(), exponent)
     } else {
-        let mantissa: Numeric = format!("0.{significant}e1").parse().unwrap_or(Numeric::NAN);
-        (mantissa, exponent)
-    };
-    let rounded = mantissa
-        .round(i64::try_from(digits).unwrap_or(0))
-        .unwrap_or(mantissa);
-    let (rounded, exponent) = if rounded >= Numeric::from(10) {
-        let tenth = rounded.divide(&Numeric::from(10)).unwrap_or(rounded);
+        let text = format!("{:.decimals$e}", to_f64(number, &SqlType::Float8)?);
+        let (mantissa, exponent) = text.split_once('e').expect("it is the scientific notation");
         (
-            tenth
-                .round(i64::try_from(digits).unwrap_or(0))
-                .unwrap_or(tenth),
-            exponent + 1,
+            mantissa.to_owned(),
+            exponent.parse().expect("an exponent is an integer"),
         )
-    } else {
-        (rounded, exponent)
     };
-    let sign = if is_negative { '-' } else { ' ' };
-    let exponent_sign = if exponent < 0 { '-' } else { '+' };
-    format!("{sign}{rounded}e{exponent_sign}{:02}", exponent.abs())
+    let blank = if mantissa.starts_with('-') { "" } else { " " };
+    Ok(format!("{blank}{mantissa}e{exponent:+03}"))
 }
 
 fn roman_numeral(number: Option<i64>) -> Option<String> {
@@ -482,39 +528,4 @@ fn roman_numeral(number: Option<i64>) -> Option<String> {
         }
     }
     Some(roman)
-}
-
-/// Reads a number that a template describes. Only digits, the decimal point and signs count.
-pub(super) fn parse_number(text: &str, template: &str) -> Result<Numeric, SqlError> {
-    let template = Template::parse(template)?;
-    let mut digits = String::new();
-    let mut is_negative = false;
-    let mut has_point = false;
-    for next in text.chars() {
-        match next {
-            '-' | '<' => is_negative = true,
-            '0'..='9' => digits.push(next),
-            '.' if template.has_point && !has_point => {
-                has_point = true;
-                digits.push('.');
-            }
-            '.' => break,
-            _ => {}
-        }
-    }
-    if !digits.contains(|next: char| next.is_ascii_digit()) {
-        return Err(pyralog_types::InputError::syntax("numeric", text.trim()).into());
-    }
-    let sign = if is_negative { "-" } else { "" };
-    let number: Numeric = format!("{sign}{digits}").parse()?;
-    let scale = i64::try_from(template.after).unwrap_or(i64::MAX);
-    let scaled = if template.scaled > 0 {
-        let exponent = i64::try_from(template.scaled).unwrap_or(0);
-        let factor = Numeric::from(10).power(&Numeric::from(exponent));
-        factor.ok().and_then(|factor| number.divide(&factor).ok())
-    } else {
-        let own = i64::from(number.scale().unwrap_or(0));
-        number.truncate(scale.min(own)).ok()
-    };
-    scaled.ok_or_else(|| SqlError::out_of_range("numeric"))
 }

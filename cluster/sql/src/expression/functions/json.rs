@@ -11,7 +11,7 @@ use pyralog_types::{Datum, Jsonb, JsonbArray, JsonbObject, JsonbTooDeep, SqlErro
 pub(super) use self::build::{aggregate_array, key_text, to_json, to_jsonb};
 pub(super) use self::change::remove;
 
-use self::build::{build_array, build_object, object_of_texts};
+use self::build::{build_array, build_object, object_of_texts, value_to_json};
 use self::change::{Change, change};
 use self::source::JsonText;
 use super::array::array;
@@ -51,27 +51,9 @@ pub(super) const FUNCTIONS: Functions = &[
             keys(&arguments[1])?.iter().all(|key| has_key(value, key)),
         ))
     }),
-    ("to_json", |invocation, arguments| {
-        text_datum(to_json(
-            &arguments[0],
-            &invocation.types.arguments[0],
-            invocation.evaluator.environment,
-        )?)
-    }),
-    ("row_to_json", |invocation, arguments| {
-        text_datum(to_json(
-            &arguments[0],
-            &invocation.types.arguments[0],
-            invocation.evaluator.environment,
-        )?)
-    }),
-    ("array_to_json", |invocation, arguments| {
-        text_datum(to_json(
-            &arguments[0],
-            &invocation.types.arguments[0],
-            invocation.evaluator.environment,
-        )?)
-    }),
+    ("to_json", value_to_json),
+    ("row_to_json", value_to_json),
+    ("array_to_json", value_to_json),
     ("to_jsonb", |invocation, arguments| {
         let environment = invocation.evaluator.environment;
         let value = to_jsonb(&arguments[0], &invocation.types.arguments[0], environment)?;

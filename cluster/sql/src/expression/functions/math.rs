@@ -6,7 +6,7 @@ use pyralog_types::{Datum, Numeric, SqlError, SqlState};
 
 use super::operator::{checked_float, division_by_zero, modulo, numeric, quotient};
 use super::{Functions, float, integer, unexpected};
-use crate::expression::convert::{integer as to_integer, to_f64};
+use crate::expression::convert::{integer as to_integer, to_numeric};
 use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
 
@@ -53,7 +53,9 @@ pub(super) const FUNCTIONS: Functions = &[
     ("cosd", |_, arguments| {
         finite(arguments, |x| sine_cosine(x).1)
     }),
-    ("cosh", |_, arguments| unary(arguments, libm::cosh)),
+    ("cosh", |_, arguments| {
+        Ok(Datum::Float8(libm::cosh(float(&arguments[0])?)))
+    }),
     ("cot", |_, arguments| {
         finite(arguments, |x| 1.0 / libm::tan(x))
     }),
@@ -100,9 +102,9 @@ pub(super) const FUNCTIONS: Functions = &[
         Datum::Numeric(number) => Ok(Datum::Numeric(number.sign())),
         other => {
             let number = float(other)?;
-            let is_signed = number.is_nan() || number == 0.0;
-            Ok(Datum::Float8(if is_signed {
-                number.abs()
+            let has_no_sign = number.is_nan() || number == 0.0;
+            Ok(Datum::Float8(if has_no_sign {
+                0.0
             } else {
                 number.signum()
             }))
@@ -112,7 +114,9 @@ pub(super) const FUNCTIONS: Functions = &[
     ("sind", |_, arguments| {
         finite(arguments, |x| sine_cosine(x).0)
     }),
-    ("sinh", |_, arguments| unary(arguments, libm::sinh)),
+    ("sinh", |_, arguments| {
+        Ok(Datum::Float8(libm::sinh(float(&arguments[0])?)))
+    }),
     ("sqrt", sqrt),
     ("|/", sqrt),
     ("tan", |_, arguments| finite(arguments, libm::tan)),
@@ -167,7 +171,7 @@ fn inverse_cosine_in_degrees(cosine: f64) -> f64 {
         libm::acos(angle) / libm::acos(0.5) * 60.0
     };
     if cosine < 0.0 {
-        180.0 - degrees
+        90.0 + inverse_sine_in_degrees(angle)
     } else {
         degrees
     }
@@ -218,7 +222,7 @@ fn decimal(datum: &Datum) -> Result<&Numeric, SqlError> {
 fn unary(arguments: &[Datum], function: impl Fn(f64) -> f64) -> Outcome {
     let argument = float(&arguments[0])?;
     let result = function(argument);
-    checked_float(result, argument.is_infinite(), true).map(Datum::Float8)
+    checked_float(result, argument.is_infinite(), argument == 0.0).map(Datum::Float8)
 }
 
 fn binary(arguments: &[Datum], function: impl Fn(f64, f64) -> f64) -> Outcome {
@@ -368,6 +372,9 @@ fn logarithm(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         Err(SqlError::new(SqlState::LOGARITHM_ARGUMENT, message))
     };
     if let Datum::Numeric(first) = &arguments[0] {
+        if arguments.contains(&Datum::Numeric(Numeric::NAN)) {
+            return Ok(Datum::Numeric(Numeric::NAN));
+        }
         check(first.is_zero(), first.is_negative())?;
         if invocation.name == "ln" {
             return numeric(first.ln());
@@ -381,6 +388,7 @@ fn logarithm(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         if *base == Numeric::from(1) {
             return Err(division_by_zero());
         }
+        check_base(base)?;
         return numeric(number.log(base));
     }
     let number = float(&arguments[0])?;
@@ -390,6 +398,20 @@ fn logarithm(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     } else {
         libm::log10(number)
     }))
+}
+
+/// Refuses a base whose logarithm is too small to be calculated in bounded time.
+fn check_base(base: &Numeric) -> Result<(), SqlError> {
+    const SCALE_MAX: u16 = 1_000;
+    let is_close = base.scale() > Some(SCALE_MAX)
+        && base.min_scale() > Some(0)
+        && base.abs().round(SCALE_MAX.into()) == Ok(Numeric::from(1));
+    if is_close {
+        return Err(SqlError::unsupported(format!(
+            "a base within 1e-{SCALE_MAX} of 1"
+        )));
+    }
+    Ok(())
 }
 
 fn sqrt(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
@@ -415,17 +437,17 @@ fn power(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let zero = "zero raised to a negative power is undefined";
     let complex = "a negative number raised to a non-integer power yields a complex result";
     if let [Datum::Numeric(base), Datum::Numeric(exponent)] = arguments {
+        if base.is_zero() && exponent.is_negative() {
+            return error(zero);
+        }
+        if base.is_negative() && exponent.min_scale().is_some_and(|scale| scale > 0) {
+            return error(complex);
+        }
         if base.is_finite() && exponent.is_finite() {
-            if base.is_zero() && exponent.is_negative() {
-                return error(zero);
-            }
-            let is_integer = exponent.min_scale() == Some(0);
-            if base.is_negative() && !is_integer {
-                return error(complex);
-            }
+            check_base(base)?;
             return numeric(base.power(exponent));
         }
-        let result = libm::pow(base.to_f64(), exponent.to_f64());
+        let result = libm::pow(representative(base), representative(exponent));
         return Ok(Datum::Numeric(Numeric::from_f64(result, 15)));
     }
     let (base, exponent) = (float(&arguments[0])?, float(&arguments[1])?);
@@ -444,8 +466,30 @@ fn power(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     Ok(Datum::Float8(result))
 }
 
+/// Returns a float that behaves like a number in a power whose other operand is not finite: it has
+/// the same sign, parity and order relative to 1.
+fn representative(number: &Numeric) -> f64 {
+    let (magnitude, one) = (number.abs(), Numeric::from(1));
+    if !number.is_finite() || number.is_zero() || magnitude == one {
+        return number.to_f64();
+    }
+    let is_odd = magnitude
+        .remainder(&Numeric::from(2))
+        .is_ok_and(|rest| rest == one);
+    let float = if magnitude < one {
+        0.5
+    } else {
+        2.0 + f64::from(is_odd)
+    };
+    if number.is_negative() { -float } else { float }
+}
+
 fn width_bucket(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     if let [value, Datum::Array(bounds)] = arguments {
+        if bounds.dimensions().len() > 1 {
+            let message = "thresholds must be one-dimensional array";
+            return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT, message));
+        }
         let bounds = bounds.elements();
         if bounds.iter().any(Datum::is_null) {
             let message = "thresholds array must not contain NULLs";
@@ -458,15 +502,15 @@ fn width_bucket(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     if count <= 0 {
         return error("count must be greater than zero");
     }
-    let [value, low, high] = [0, 1, 2].map(|index| to_f64(&arguments[index], &SqlType::Float8));
-    let (value, low, high) = (value?, low?, high?);
-    if value.is_nan() || low.is_nan() || high.is_nan() {
+    let (value, low, high) = (&arguments[0], &arguments[1], &arguments[2]);
+    let numbers = [to_numeric(value)?, to_numeric(low)?, to_numeric(high)?];
+    if numbers.contains(&Numeric::NAN) {
         return error("operand, lower bound, and upper bound cannot be NaN");
     }
-    if low.is_infinite() || high.is_infinite() {
+    if !numbers[1..].iter().all(Numeric::is_finite) {
         return error("lower and upper bounds must be finite");
     }
-    if low - high == 0.0 {
+    if low == high {
         return error("lower bound cannot equal upper bound");
     }
     let (is_before, is_after) = if low < high {
@@ -495,12 +539,13 @@ fn width_bucket(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             .and_then(|bucket| bucket.to_i64())
             .map_or(count, |bucket| bucket + 1)
     } else {
-        let share = (value - low) / (high - low);
+        let (value, low, high) = (float(value)?, float(low)?, float(high)?);
         #[expect(
             clippy::cast_precision_loss,
             reason = "PostgreSQL calculates like this"
         )]
-        let position = share * count as f64;
+        let position = count as f64 * (value - low) / (high - low);
+        checked_float(position.abs().max((high - low).abs()), false, true)?;
         #[expect(clippy::cast_possible_truncation, reason = "it is less than the count")]
         let bucket = position as i64;
         (bucket + 1).min(count)

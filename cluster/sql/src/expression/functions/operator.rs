@@ -226,6 +226,12 @@ fn subtract(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             ..Interval::ZERO
         })),
         [Datum::Interval(one), Datum::Interval(two)] => interval(one.subtract(*two)),
+        [Datum::Time(time), Datum::Interval(span)] => {
+            Ok(Datum::Time(time.wrapping_add(Interval {
+                micros: -(span.micros % 86_400_000_000),
+                ..Interval::ZERO
+            })))
+        }
         [time, Datum::Interval(span)] => {
             let negative = span.negate().ok_or_else(|| datetime_range("interval"))?;
             add(invocation, &[time.clone(), Datum::Interval(negative)])

@@ -1,360 +1,451 @@
 //! Dates and times from text: `to_date` and `to_timestamp`.
 
-use pyralog_types::{CivilTime, SqlError, SqlState, Timestamp};
-
-use super::format_datetime::{
-    DAYS, Element, FIELDS, Field, MONTHS, ROMAN_MONTHS, Template, parse_template,
+use pyralog_types::{
+    CivilTime, Date, Excerpt, InputError, SecondsPrecision, SqlError, SqlState, is_space,
 };
 
-/// Date and time that a template has read so far.
-#[derive(Default)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "they do not depend on each other"
-)]
-struct Parsed {
-    pub(super) century: Option<i64>,
-    pub(super) year: Option<i64>,
-    pub(super) year_digits: usize,
-    pub(super) is_iso: bool,
-    pub(super) is_bc: bool,
-    pub(super) month: Option<i64>,
-    pub(super) day: Option<i64>,
-    pub(super) day_of_year: Option<i64>,
-    pub(super) week: Option<i64>,
-    pub(super) week_of_month: Option<i64>,
-    pub(super) day_of_week: Option<i64>,
-    pub(super) julian: Option<i64>,
-    pub(super) hour: i64,
-    pub(super) has_half_of_day: bool,
-    pub(super) is_afternoon: bool,
-    is_hour12: bool,
-    pub(super) minute: i64,
-    pub(super) second: i64,
-    pub(super) second_of_day: Option<i64>,
+use super::format_datetime::{DAYS, Element, Field, Keyword, MONTHS, ROMAN_MONTHS, parse_template};
+
+/// Local date and time that a text contains.
+pub(super) struct ParsedMoment {
+    pub(super) date: Date,
+    /// Time since midnight.
     pub(super) micros: i64,
-    pub(super) zone_hour: Option<i64>,
-    pub(super) zone_minute: i64,
+    /// Seconds east of UTC.
+    pub(super) offset: Option<i32>,
+    pub(super) precision: Option<SecondsPrecision>,
+}
+
+/// Values of the fields so far. As in PostgreSQL, a field with the value 0 counts as missing.
+#[derive(Default)]
+struct Fields {
+    /// Whether the date has the weeks of ISO 8601.
+    is_iso: Option<bool>,
+    /// 1 for BC.
+    era: i64,
+    century: i64,
+    year: i64,
+    year_digits: usize,
+    month: i64,
+    day: i64,
+    day_of_year: i64,
+    week: i64,
+    week_of_month: i64,
+    /// 1 for Sunday.
+    day_of_week: i64,
+    julian: i64,
+    is_hour12: bool,
+    /// 1 for PM.
+    half_of_day: i64,
+    hour: i64,
+    minute: i64,
+    second: i64,
+    second_of_day: i64,
+    millis: i64,
+    micros: i64,
+    precision: Option<SecondsPrecision>,
+    zone_sign: i64,
+    zone_hour: i64,
+    zone_minute: i64,
+}
+
+/// Reads a date and time as a template describes it.
+pub(super) fn parse_moment(text: &str, template: &str) -> Result<ParsedMoment, SqlError> {
+    let elements = parse_template(template)?;
+    let mut reader = Reader {
+        text,
+        rest: text,
+        surplus: 0,
+        name: "",
+        is_open: false,
+    };
+    let mut fields = Fields::default();
+    let mut is_exact = false;
+    for (index, element) in elements.iter().enumerate() {
+        if reader.rest.is_empty() {
+            break;
+        }
+        is_exact |= matches!(element, Element::Keyword(keyword) if keyword.field == Field::Exact);
+        if !is_exact && (index == 0 || matches!(element, Element::Keyword(_))) {
+            reader.skip_blanks();
+        }
+        match *element {
+            Element::Literal(literal, false) if !is_exact && is_separator(literal) => {
+                if reader.rest.starts_with(is_separator) {
+                    reader.skip_character();
+                } else {
+                    reader.surplus -= 1;
+                }
+            }
+            Element::Literal(..) if !is_exact && reader.surplus > 0 => reader.surplus -= 1,
+            Element::Literal(..) => reader.skip_character(),
+            Element::Keyword(keyword) => {
+                reader.name = keyword.name;
+                reader.is_open = keyword.is_short
+                    || keyword.ordinal.is_some()
+                    || !elements.get(index + 1).is_some_and(begins_with_digit);
+                fields.check_calendar(keyword.field)?;
+                fields.read(&mut reader, keyword)?;
+                if keyword.ordinal.is_some()
+                    && begins_with_digit(element)
+                    && keyword.field != Field::ZoneMinute
+                {
+                    reader.skip_character();
+                    reader.skip_character();
+                }
+                if !is_exact {
+                    reader.surplus = 0;
+                    reader.skip_blanks();
+                }
+            }
+        }
+    }
+    fields.finish(text)
+}
+
+fn is_separator(next: char) -> bool {
+    next.is_ascii_punctuation() || is_space(next)
+}
+
+fn begins_with_digit(element: &Element) -> bool {
+    match element {
+        Element::Literal(literal, _) => literal.is_ascii_digit(),
+        Element::Keyword(keyword) => !matches!(
+            keyword.field,
+            Field::Era(_)
+                | Field::HalfOfDay(_)
+                | Field::DayName
+                | Field::DayAbbreviation
+                | Field::Exact
+                | Field::MonthName
+                | Field::MonthAbbreviation
+                | Field::RomanMonth
+                | Field::Zone
+                | Field::ZoneHour
+                | Field::Offset
+        ),
+    }
+}
+
+fn invalid(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::DATETIME_FORMAT, message.into())
 }
 
 /// Input while a template reads it.
 struct Reader<'text> {
-    pub(super) text: &'text str,
-    pub(super) rest: &'text str,
-}
-
-pub(super) fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::DATETIME_FORMAT, message)
+    text: &'text str,
+    rest: &'text str,
+    /// Characters skipped since the last field, beyond those of the template.
+    surplus: isize,
+    /// Name of the current field.
+    name: &'static str,
+    /// Set if the current field may have any number of digits.
+    is_open: bool,
 }
 
 impl Reader<'_> {
-    fn out_of_range(&self) -> SqlError {
-        let message = format!("date/time field value out of range: \"{}\"", self.text);
-        SqlError::new(SqlState::DATETIME_OVERFLOW, message)
+    fn skip_character(&mut self) {
+        self.rest = &self.rest[self.rest.ceil_char_boundary(1)..];
     }
 
-    /// Reads a number: `digits` characters, or all digits if no digit field follows.
-    fn number(
-        &mut self,
-        digits: usize,
-        name: &str,
-        is_open: bool,
-    ) -> Result<(i64, usize), SqlError> {
-        let sign = usize::from(is_open && self.rest.starts_with(['+', '-']));
-        let is_digit = |next: char| next.is_ascii_digit();
-        let count = self.rest[sign..].find(|next| !is_digit(next));
-        let mut count = count.unwrap_or(self.rest.len() - sign);
-        if !is_open {
-            if self.rest.chars().count() < digits {
-                let message = format!("source string too short for \"{name}\" formatting field");
-                return Err(invalid(message));
-            }
-            count = count.min(digits);
+    fn skip_blanks(&mut self) {
+        let rest = self.rest.trim_start_matches(is_space);
+        self.surplus += (self.rest.len() - rest.len()).cast_signed();
+        self.rest = rest;
+    }
+
+    fn invalid_value(&self, value: &str) -> SqlError {
+        invalid(format!(
+            "invalid value \"{}\" for \"{}\"",
+            Excerpt::new(value),
+            self.name
+        ))
+    }
+
+    /// Reads a number of `width` characters, or of any length if the field is open.
+    fn number(&mut self, width: usize) -> Result<i64, SqlError> {
+        let (name, rest) = (self.name, self.rest.trim_start_matches(is_space));
+        if !self.is_open && rest.len() < width {
+            return Err(invalid(format!(
+                "source string too short for \"{name}\" formatting field"
+            )));
         }
-        let number = self.rest[..sign + count].parse();
-        let number = number.map_err(|_| {
-            let value: String = self.rest.chars().take(digits.max(1)).collect();
-            let value = value.trim_end();
-            invalid(format!("invalid value \"{value}\" for \"{name}\""))
-                .with_detail("Value must be an integer.")
+        let fixed = &rest[..rest.ceil_char_boundary(width)];
+        let field = if self.is_open { rest } else { fixed };
+        let sign = usize::from(field.starts_with(['+', '-']));
+        let length = sign
+            + field
+                .bytes()
+                .skip(sign)
+                .take_while(u8::is_ascii_digit)
+                .count();
+        if length == sign || !self.is_open && length < width {
+            return Err(self
+                .invalid_value(fixed)
+                .with_detail("Value must be an integer."));
+        }
+        let number: i32 = field[..length].parse().map_err(|_| {
+            let message = format!("value for \"{name}\" in source string is out of range");
+            SqlError::new(SqlState::DATETIME_OVERFLOW, message)
         })?;
-        self.rest = &self.rest[sign + count..];
-        Ok((number, count))
+        self.rest = &rest[length..];
+        Ok(number.into())
     }
 
-    /// Reads one of several words in any case.
-    fn word(&mut self, words: &[&str], name: &str) -> Result<usize, SqlError> {
-        let found = words.iter().position(|word| {
+    /// Reads the longest of several words, in any case. Returns its index.
+    fn word(&mut self, words: &[&str]) -> Result<i64, SqlError> {
+        let found = (0..).zip(words).filter(|(_, word)| {
             let start = self.rest.get(..word.len());
             start.is_some_and(|start| start.eq_ignore_ascii_case(word))
         });
-        let found = found.ok_or_else(|| {
-            let value = self
-                .rest
-                .split([' ', ',', '-', '/'])
-                .next()
-                .unwrap_or_default();
-            let message = format!("invalid value \"{value}\" for \"{name}\"");
-            invalid(message).with_detail(
-                "The given value did not match any of the allowed values for this field.",
-            )
+        let (index, word) = found.max_by_key(|(_, word)| word.len()).ok_or_else(|| {
+            let detail = "The given value did not match any of the allowed values for this field.";
+            self.invalid_value(self.rest.split(is_space).next().unwrap_or_default())
+                .with_detail(detail)
         })?;
-        self.rest = &self.rest[words[found].len()..];
-        Ok(found)
+        self.rest = &self.rest[word.len()..];
+        Ok(index)
     }
-}
 
-fn is_separator(next: char) -> bool {
-    next.is_ascii_punctuation() || next.is_ascii_whitespace()
-}
-
-/// Reads a date and time as a template describes it. Returns a local time, and the offset of the
-/// zone if the input has one.
-pub(super) fn parse_moment(
-    text: &str,
-    template: &str,
-) -> Result<(Timestamp, Option<i32>), SqlError> {
-    let Template { elements, is_exact } = parse_template(template);
-    let mut reader = Reader { text, rest: text };
-    let mut parsed = Parsed::default();
-    let mut skipped = 0_i64;
-    for (index, element) in elements.iter().enumerate() {
-        if !is_exact {
-            let trimmed = reader
-                .rest
-                .trim_start_matches(|next: char| next.is_ascii_whitespace());
-            let is_field = matches!(element, Element::Field { .. });
-            if is_field || index == 0 {
-                skipped += i64::try_from(reader.rest.len() - trimmed.len()).unwrap_or(0);
-                reader.rest = trimmed;
-            }
-        }
-        let (field, is_short) = match element {
-            Element::Field {
-                field, is_short, ..
-            } => (*field, *is_short),
-            Element::Literal(literal, is_quoted) => {
-                let mut characters = reader.rest.chars();
-                let next = characters.next();
-                if !is_quoted && is_separator(*literal) && !is_exact {
-                    skipped -= 1;
-                    if next.is_some_and(is_separator) {
-                        reader.rest = characters.as_str();
-                        skipped += 1;
-                    }
-                } else if skipped > 0 && !is_exact {
-                    skipped -= 1;
-                } else {
-                    reader.rest = characters.as_str();
-                }
-                continue;
-            }
+    fn zone_sign(&mut self) -> i64 {
+        let is_negative = if self.rest.starts_with(['+', '-', ' ']) {
+            let is_minus = self.rest.starts_with('-');
+            self.skip_character();
+            is_minus
+        } else {
+            // A separator of the template may have consumed the sign.
+            self.surplus > 0 && self.text[..self.text.len() - self.rest.len()].ends_with('-')
         };
-        if reader.rest.is_empty() {
-            break;
-        }
-        let next_is_digits = matches!(
-            elements.get(index + 1),
-            Some(Element::Field { field, .. }) if !matches!(
-                field,
-                Field::Era(_)
-                    | Field::HalfOfDay(_)
-                    | Field::DayName
-                    | Field::DayAbbreviation
-                    | Field::MonthName
-                    | Field::MonthAbbreviation
-                    | Field::RomanMonth
-                    | Field::Zone
-                    | Field::Offset
-            )
-        );
-        read_field(&mut reader, &mut parsed, field, is_short || !next_is_digits)?;
-        skipped = 0;
+        if is_negative { -1 } else { 1 }
     }
-    finish(&reader, &parsed)
+
+    fn year_with_comma(&mut self) -> Result<i64, SqlError> {
+        self.is_open = true;
+        let thousands = self.number(1)?;
+        let rest = self
+            .rest
+            .strip_prefix(',')
+            .ok_or_else(|| self.invalid_value(self.rest))?;
+        let rest = rest.trim_start_matches(is_space);
+        let end = rest.ceil_char_boundary(3);
+        self.rest = &rest[..end];
+        let years = self.number(3)?;
+        self.rest = &rest[end - self.rest.len()..];
+        Ok(thousands * 1_000 + years)
+    }
 }
 
-fn read_field(
-    reader: &mut Reader<'_>,
-    parsed: &mut Parsed,
-    field: Field,
-    is_open: bool,
-) -> Result<(), SqlError> {
-    let name = FIELDS.iter().find(|(_, known)| *known == field);
-    let name = name.map_or("", |(name, _)| name);
-    let mut number = |digits: usize| {
-        reader
-            .number(digits, name, is_open)
-            .map(|(number, _)| number)
-    };
-    match field {
-        Field::Era(_) => {
-            let found = reader.word(&["A.D.", "AD", "B.C.", "BC"], name)?;
-            parsed.is_bc = found >= 2;
+impl Fields {
+    /// Refuses a mixture of Gregorian fields and those of ISO 8601.
+    fn check_calendar(&mut self, field: Field) -> Result<(), SqlError> {
+        let is_iso = match field {
+            Field::IsoDayOfYear | Field::IsoDayOfWeek | Field::IsoWeek | Field::IsoYear(_) => true,
+            Field::DayOfYear
+            | Field::Day
+            | Field::DayOfWeek
+            | Field::Month
+            | Field::MonthName
+            | Field::MonthAbbreviation
+            | Field::RomanMonth
+            | Field::Week
+            | Field::WeekOfMonth
+            | Field::YearWithComma
+            | Field::Year(_) => false,
+            _ => return Ok(()),
+        };
+        if self.is_iso.replace(is_iso) == Some(!is_iso) {
+            return Err(invalid("invalid combination of date conventions"));
         }
-        Field::HalfOfDay(_) => {
-            let found = reader.word(&["A.M.", "AM", "P.M.", "PM"], name)?;
-            parsed.has_half_of_day = true;
-            parsed.is_hour12 = true;
-            parsed.is_afternoon = found >= 2;
+        Ok(())
+    }
+
+    fn read(&mut self, reader: &mut Reader<'_>, keyword: Keyword) -> Result<(), SqlError> {
+        let Keyword { field, name, .. } = keyword;
+        let length_before = reader.rest.len();
+        self.is_hour12 |= matches!(field, Field::Hour12 | Field::HalfOfDay(_));
+        let (target, value) = match field {
+            Field::Exact => return Ok(()),
+            Field::Quarter => return reader.number(1).map(drop),
+            Field::Zone | Field::Offset => {
+                let message = format!("formatting field \"{name}\" is only supported in to_char");
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            Field::Era(true) => (&mut self.era, reader.word(&["A.D.", "B.C."])?),
+            Field::Era(false) => (&mut self.era, reader.word(&["AD", "BC"])?),
+            Field::HalfOfDay(true) => (&mut self.half_of_day, reader.word(&["A.M.", "P.M."])?),
+            Field::HalfOfDay(false) => (&mut self.half_of_day, reader.word(&["AM", "PM"])?),
+            Field::Century => (&mut self.century, reader.number(2)?),
+            Field::DayName => (&mut self.day_of_week, reader.word(&DAYS)?),
+            Field::DayAbbreviation => (
+                &mut self.day_of_week,
+                reader.word(&DAYS.map(|day| &day[..3]))?,
+            ),
+            Field::DayOfWeek | Field::IsoDayOfWeek => (&mut self.day_of_week, reader.number(1)?),
+            Field::DayOfYear | Field::IsoDayOfYear => (&mut self.day_of_year, reader.number(3)?),
+            Field::Day => (&mut self.day, reader.number(2)?),
+            Field::Fraction(_) if name == "MS" => (&mut self.millis, reader.number(3)?),
+            Field::Fraction(digits) => (&mut self.micros, reader.number(digits.into())?),
+            Field::Hour12 | Field::Hour24 => (&mut self.hour, reader.number(2)?),
+            Field::Week | Field::IsoWeek => (&mut self.week, reader.number(2)?),
+            Field::WeekOfMonth => (&mut self.week_of_month, reader.number(1)?),
+            Field::Year(digits) | Field::IsoYear(digits) => {
+                (&mut self.year, reader.number(digits)?)
+            }
+            Field::YearWithComma => (&mut self.year, reader.year_with_comma()?),
+            Field::Julian => (&mut self.julian, reader.number(1)?),
+            Field::Minute => (&mut self.minute, reader.number(2)?),
+            Field::Month => (&mut self.month, reader.number(2)?),
+            Field::MonthName => (&mut self.month, reader.word(&MONTHS)? + 1),
+            Field::MonthAbbreviation => (
+                &mut self.month,
+                reader.word(&MONTHS.map(|month| &month[..3]))? + 1,
+            ),
+            Field::RomanMonth => (&mut self.month, reader.word(&ROMAN_MONTHS)? + 1),
+            Field::Second => (&mut self.second, reader.number(2)?),
+            Field::SecondOfDay => (&mut self.second_of_day, reader.number(name.len())?),
+            Field::ZoneHour => {
+                self.zone_sign = reader.zone_sign();
+                (&mut self.zone_hour, reader.number(2)?)
+            }
+            Field::ZoneMinute => (&mut self.zone_minute, reader.number(2)?),
+        };
+        if *target != 0 && *target != value {
+            return Err(invalid(format!(
+                "conflicting values for \"{name}\" field in formatting string"
+            )));
         }
-        Field::Century => parsed.century = Some(number(2)?),
-        Field::DayName => {
-            reader.word(&DAYS, name)?;
+        *target = value;
+        let length = u32::try_from(length_before - reader.rest.len()).unwrap_or(u32::MAX);
+        match field {
+            Field::DayName | Field::DayAbbreviation | Field::IsoDayOfWeek => {
+                *target = if value < 7 { value + 1 } else { 1 }
+            }
+            Field::Fraction(_) if name == "MS" => *target *= 10_i64.pow(3 - length.min(3)),
+            Field::Fraction(digits) => {
+                *target *= 10_i64.pow(6 - length.min(6));
+                if name != "US" {
+                    self.precision = SecondsPrecision::new(digits);
+                }
+            }
+            Field::Year(digits) | Field::IsoYear(digits) => {
+                if digits < 4 && length < 4 {
+                    *target = complete_year(value);
+                }
+                self.year_digits = digits;
+            }
+            Field::YearWithComma => self.year_digits = 4,
+            Field::ZoneMinute if self.zone_sign == 0 => self.zone_sign = 1,
+            _ => {}
         }
-        Field::DayAbbreviation => {
-            reader.word(&DAYS.map(|day| &day[..3]), name)?;
+        Ok(())
+    }
+
+    fn finish(&self, text: &str) -> Result<ParsedMoment, SqlError> {
+        let range = || SqlError::from(InputError::DatetimeField(Excerpt::new(text)));
+        let mut hour = given_or(self.hour, self.second_of_day / 3_600);
+        let minute = given_or(self.minute, self.second_of_day / 60 % 60);
+        let second = given_or(self.second, self.second_of_day % 60);
+        let micros = self.millis * 1_000 + self.micros;
+        if self.is_hour12 {
+            if !(1..=12).contains(&hour) {
+                let message = format!("hour \"{hour}\" is invalid for the 12-hour clock");
+                let hint = "Use the 24-hour clock, or give an hour between 1 and 12.";
+                return Err(invalid(message).with_hint(hint));
+            }
+            hour = hour % 12 + self.half_of_day * 12;
         }
-        Field::DayOfYear | Field::IsoDayOfYear => {
-            parsed.is_iso |= field == Field::IsoDayOfYear;
-            parsed.day_of_year = Some(number(3)?);
+        let date = self.date(range)?;
+        let limits = [(hour, 24), (minute, 60), (second, 60), (micros, 1_000_000)];
+        if limits.iter().any(|(value, end)| !(0..*end).contains(value)) {
+            return Err(range());
         }
-        Field::Day => parsed.day = Some(number(2)?),
-        Field::DayOfWeek => parsed.day_of_week = Some((number(1)? + 5) % 7 + 1),
-        Field::IsoDayOfWeek => parsed.day_of_week = Some(number(1)?),
-        Field::Fraction(digits) => {
-            let width = usize::try_from(digits).unwrap_or(6);
-            let (fraction, count) = reader.number(width, name, is_open)?;
-            let missing = u32::try_from(6_usize.saturating_sub(count)).unwrap_or(0);
-            parsed.micros = fraction.saturating_mul(10_i64.pow(missing));
+        if !(0..16).contains(&self.zone_hour) || !(0..60).contains(&self.zone_minute) {
+            return Err(InputError::ZoneOffset(Excerpt::new(text)).into());
         }
-        Field::Hour12 => {
-            parsed.hour = number(2)?;
-            parsed.is_hour12 = true;
+        let offset = self.zone_sign * (self.zone_hour * 60 + self.zone_minute) * 60;
+        Ok(ParsedMoment {
+            date,
+            micros: ((hour * 60 + minute) * 60 + second) * 1_000_000 + micros,
+            offset: i32::try_from(offset).ok().filter(|_| self.zone_sign != 0),
+            precision: self.precision,
+        })
+    }
+
+    /// Returns the year, of which 0 is 1 BC.
+    fn full_year(&self) -> i64 {
+        let sign = 1 - 2 * self.era;
+        let century = sign * self.century;
+        if century == 0 || self.year != 0 && self.year_digits > 2 {
+            let year = sign * self.year;
+            return year + i64::from(year < 0);
         }
-        Field::Hour24 => parsed.hour = number(2)?,
-        Field::IsoWeek => {
-            parsed.is_iso = true;
-            parsed.week = Some(number(2)?);
-        }
-        Field::IsoYear(digits) | Field::Year(digits) => {
-            parsed.is_iso |= matches!(field, Field::IsoYear(_));
-            let (year, count) = reader.number(digits, name, is_open)?;
-            parsed.year_digits = digits;
-            parsed.year = Some(if count < 4 && digits < 4 {
-                complete_year(year)
-            } else {
-                year
-            });
-        }
-        Field::Julian => parsed.julian = Some(number(8)?),
-        Field::Minute => parsed.minute = number(2)?,
-        Field::Month => parsed.month = Some(number(2)?),
-        Field::MonthName => {
-            let found = reader.word(&MONTHS, name)?;
-            parsed.month = i64::try_from(found + 1).ok();
-        }
-        Field::MonthAbbreviation => {
-            let found = reader.word(&MONTHS.map(|month| &month[..3]), name)?;
-            parsed.month = i64::try_from(found + 1).ok();
-        }
-        // PostgreSQL ignores it.
-        Field::Quarter => drop(number(1)?),
-        Field::RomanMonth => {
-            // Numerals that begin like others come first.
-            let order = [7, 6, 2, 11, 1, 3, 5, 10, 8, 9, 4, 0];
-            let longest_first = order.map(|index: usize| ROMAN_MONTHS[index]);
-            let found = reader.word(&longest_first, name)?;
-            parsed.month = i64::try_from(order[found] + 1).ok();
-        }
-        Field::Second => parsed.second = number(2)?,
-        Field::SecondOfDay => parsed.second_of_day = Some(number(5)?),
-        Field::Zone | Field::Offset => {
-            let message = format!("formatting field \"{name}\" is only supported in to_char");
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
-        Field::ZoneHour => {
-            let is_negative = reader.rest.starts_with('-');
-            reader.rest = reader.rest.trim_start_matches(['+', '-']);
-            let (hours, _) = reader.number(2, name, is_open)?;
-            parsed.zone_hour = Some(if is_negative { -hours } else { hours });
-        }
-        Field::ZoneMinute => parsed.zone_minute = number(2)?,
-        Field::Week => parsed.week = Some(number(2)?),
-        Field::WeekOfMonth => parsed.week_of_month = Some(number(1)?),
-        Field::YearWithComma => {
-            let (thousands, _) = reader.number(4, name, true)?;
-            reader.rest = reader.rest.strip_prefix(',').unwrap_or(reader.rest);
-            let (rest, _) = reader.number(3, name, false)?;
-            parsed.year = Some(thousands * 1_000 + rest);
-            parsed.year_digits = 4;
+        match (self.year % 100, century > 0) {
+            (0, true) if self.year == 0 => (century - 1) * 100 + 1,
+            (0, true) => century * 100,
+            (0, false) => century * 100 + 1,
+            (year, true) => (century - 1) * 100 + year,
+            (year, false) => (century + 1) * 100 - year + 1,
         }
     }
-    Ok(())
+
+    /// Combines the fields of the date. Month and day override weeks and the Julian day.
+    fn date(&self, range: impl Fn() -> SqlError) -> Result<Date, SqlError> {
+        let split = |date: Option<Date>| {
+            let time = date.map(CivilTime::of_date).ok_or_else(&range)?;
+            Ok::<_, SqlError>((time.year, time.month, time.day))
+        };
+        let is_iso = self.is_iso == Some(true);
+        let (mut year, mut month, mut day) = (self.full_year(), 1, 1);
+        let mut day_of_year = self.day_of_year;
+        if self.julian != 0 {
+            (year, month, day) = split(Date::from_julian_day(self.julian))?;
+        }
+        if self.week != 0 && is_iso {
+            let weekday = match self.day_of_week {
+                0 => 1,
+                day @ 2.. => day - 1,
+                _ => 7,
+            };
+            (year, month, day) = split(Date::from_iso_day(year, (self.week - 1) * 7 + weekday))?;
+        } else if self.week != 0 {
+            day_of_year = (self.week - 1) * 7 + 1;
+        }
+        month = given_or(self.month, month);
+        day = match self.week_of_month {
+            0 => given_or(self.day, day),
+            week => (week - 1) * 7 + 1,
+        };
+        if day_of_year != 0 && (month <= 1 || day <= 1) {
+            if year == 0 && self.era == 0 {
+                return Err(invalid(
+                    "cannot calculate day of year without year information",
+                ));
+            }
+            if is_iso {
+                return Date::from_iso_day(year, day_of_year).ok_or_else(&range);
+            }
+            let found = split(Date::from_day_of_year(year, day_of_year))?;
+            if month <= 1 {
+                month = found.1;
+            }
+            if day <= 1 {
+                day = found.2;
+            }
+        }
+        Date::from_calendar(year, month, day).ok_or_else(&range)
+    }
+}
+
+fn given_or(value: i64, default: i64) -> i64 {
+    if value == 0 { default } else { value }
 }
 
 /// Returns the year close to 2020 that ends with the given digits.
 fn complete_year(year: i64) -> i64 {
     match year {
-        0..70 | 100..520 => year + 2_000,
+        ..70 | 100..520 => year + 2_000,
         70..100 => year + 1_900,
         520..1_000 => year + 1_000,
         _ => year,
     }
-}
-
-fn finish(reader: &Reader<'_>, parsed: &Parsed) -> Result<(Timestamp, Option<i32>), SqlError> {
-    let range = || reader.out_of_range();
-    let (mut hour, mut minute, mut second) = (parsed.hour, parsed.minute, parsed.second);
-    if let Some(seconds) = parsed.second_of_day {
-        (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
-    }
-    if parsed.is_hour12 {
-        if !(1..=12).contains(&hour) && (hour != 0 || !parsed.has_half_of_day) {
-            let message = format!("hour \"{hour}\" is invalid for the 12-hour clock");
-            let hint = "Use the 24-hour clock, or give an hour between 1 and 12.";
-            return Err(invalid(message).with_hint(hint));
-        }
-        if parsed.is_afternoon && hour < 12 {
-            hour += 12;
-        } else if !parsed.is_afternoon && hour == 12 && parsed.has_half_of_day {
-            hour = 0;
-        }
-    }
-    let year = match (parsed.year, parsed.century) {
-        (Some(year), Some(century)) if parsed.year_digits <= 2 => {
-            // The year of the century ends with the digits.
-            let year = year % 100;
-            if year == 0 {
-                century * 100
-            } else {
-                (century - 1) * 100 + year
-            }
-        }
-        (Some(year), _) => year,
-        (None, Some(century)) => (century - 1) * 100 + 1,
-        (None, None) => 0,
-    };
-    let year = if parsed.is_bc && year > 0 {
-        1 - year
-    } else {
-        year
-    };
-    let time = (hour, minute, second, parsed.micros);
-    let timestamp = if let Some(julian) = parsed.julian {
-        CivilTime::from_julian_day(julian, time)
-    } else if let Some(week) = parsed.week {
-        let day = parsed.day_of_week.unwrap_or(1);
-        CivilTime::from_week(year, week, day, parsed.is_iso, time)
-    } else if let Some(day) = parsed.day_of_year {
-        CivilTime::from_day_of_year(year, day, parsed.is_iso, time)
-    } else {
-        let day = match (parsed.day, parsed.week_of_month) {
-            (None, Some(week)) => (week - 1) * 7 + 1,
-            (day, _) => day.unwrap_or(1),
-        };
-        CivilTime::from_date(year, parsed.month.unwrap_or(1), day, time)
-    };
-    let zone = match parsed.zone_hour {
-        None => None,
-        Some(hours) => {
-            let minutes = if hours < 0 {
-                -parsed.zone_minute
-            } else {
-                parsed.zone_minute
-            };
-            Some(i32::try_from(hours * 3_600 + minutes * 60).map_err(|_| range())?)
-        }
-    };
-    Ok((timestamp.ok_or_else(range)?, zone))
 }

@@ -45,15 +45,21 @@ pub(super) fn match_or_invert(
 
 fn matches(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlError> {
     let flags = Flags::of_operator(invocation.name.ends_with('*'));
-    let (subject, pattern) = (text(&arguments[0])?, text(&arguments[1])?);
-    let regex = invocation.evaluator.run.regex(pattern, flags, subject)?;
-    invocation.evaluator.run.budget.charge(subject.len() / 64)?;
-    let is_match = regex.is_match(subject);
+    let subject: &str = match &arguments[0] {
+        // Padding counts here.
+        Datum::Char(subject) => subject,
+        other => text(other)?,
+    };
+    let is_match = regex::has_match(invocation, subject, text(&arguments[1])?, flags)?;
     Ok(Datum::Bool(is_match != invocation.name.starts_with('!')))
 }
 
 fn like(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlError> {
-    let is_insensitive = invocation.name.ends_with('*');
+    let mode = match arguments[0] {
+        Datum::Bytea(_) => LikeMode::Bytes,
+        _ if invocation.name.ends_with('*') => LikeMode::IgnoreCase,
+        _ => LikeMode::Text,
+    };
     let is_negated = invocation.name.starts_with(['!', 'n']);
     let (subject, pattern) = match arguments {
         [Datum::Bytea(subject), Datum::Bytea(pattern)] => (&**subject, &**pattern),
@@ -68,12 +74,15 @@ fn like(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlEr
     let evaluator = invocation.evaluator;
     evaluator.run.budget.charge(cost)?;
     let check = || evaluator.environment.session.check_canceled();
-    let is_match = match_like(subject, pattern, is_insensitive, &check)?;
+    let is_match = match_like(subject, pattern, mode, &check)?;
     Ok(Datum::Bool(is_match != is_negated))
 }
 
-fn is_character_start(byte: u8) -> bool {
-    byte & 0xc0 != 0x80
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LikeMode {
+    Bytes,
+    Text,
+    IgnoreCase,
 }
 
 /// Matches `LIKE`. After a difference, the last `%` takes one byte more, so the time is at most
@@ -81,9 +90,11 @@ fn is_character_start(byte: u8) -> bool {
 fn match_like(
     subject: &[u8],
     pattern: &[u8],
-    is_insensitive: bool,
+    mode: LikeMode,
     check: &dyn Fn() -> Result<(), SqlError>,
 ) -> Result<bool, SqlError> {
+    let is_insensitive = mode == LikeMode::IgnoreCase;
+    let is_character_start = |byte: u8| mode == LikeMode::Bytes || byte & 0xc0 != 0x80;
     let (mut at, mut next) = (0, 0);
     let mut retry = None;
     let mut step_count = 0_u32;
@@ -109,6 +120,7 @@ fn match_like(
                 next += 1;
                 continue;
             }
+            Some(_) if at == subject.len() => return Ok(false),
             Some(b'\\') => {
                 let literal = pattern.get(next + 1).ok_or_else(|| {
                     let message = "LIKE pattern must not end with escape character";
@@ -116,8 +128,7 @@ fn match_like(
                 })?;
                 (Some(*literal), 2)
             }
-            Some(literal) if *literal != b'_' => (Some(*literal), 1),
-            Some(_) => (None, 1),
+            Some(literal) => (Some(*literal), 1),
             None if at == subject.len() => return Ok(true),
             None => (None, 0),
         };
@@ -202,20 +213,25 @@ fn similar_to_escape(_: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, S
         Some(escape) => escape_character(text(escape)?)?,
         None => Some('\\'),
     };
-    text_datum(similar_regex(text(&arguments[0])?, escape))
+    text_datum(similar_regex(text(&arguments[0])?, escape)?)
 }
 
 /// Converts a pattern of `SIMILAR TO`. The escape character before a quote ends a part, of which
 /// `substring` returns the second.
-pub(super) fn similar_regex(pattern: &str, escape: Option<char>) -> String {
+pub(super) fn similar_regex(pattern: &str, escape: Option<char>) -> Result<String, SqlError> {
     let mut regex = String::from("^(?:");
-    let mut is_in_brackets = false;
+    // Classes such as `[:alpha:]` nest in brackets. A `]` that comes first is a member.
+    let (mut bracket_depth, mut members_start) = (0_usize, 0);
     let mut quotes = 0;
     let mut characters = pattern.chars();
     while let Some(next) = characters.next() {
         if Some(next) == escape {
             match characters.next() {
-                Some('"') if !is_in_brackets => {
+                Some('"') if bracket_depth == 0 => {
+                    if quotes == 2 {
+                        let message = "SQL regular expression may not contain more than two escape-double-quote separators";
+                        return Err(SqlError::new(SqlState::ESCAPE_USE, message));
+                    }
                     regex.push_str(if quotes == 0 { "){1,1}?(" } else { "){1,1}(?:" });
                     quotes += 1;
                 }
@@ -225,17 +241,19 @@ pub(super) fn similar_regex(pattern: &str, escape: Option<char>) -> String {
                 }
                 None => {}
             }
-        } else if is_in_brackets {
-            if next == '\\' {
-                regex.push('\\');
+        } else if bracket_depth > 0 {
+            match next {
+                '\\' => regex.push('\\'),
+                '[' => bracket_depth += 1,
+                ']' if !matches!(&regex[members_start..], "" | "^") => bracket_depth -= 1,
+                _ => {}
             }
             regex.push(next);
-            is_in_brackets = next != ']';
         } else {
             match next {
                 '[' => {
                     regex.push('[');
-                    is_in_brackets = true;
+                    (bracket_depth, members_start) = (1, regex.len());
                 }
                 '%' => regex.push_str(".*"),
                 '_' => regex.push('.'),
@@ -248,17 +266,25 @@ pub(super) fn similar_regex(pattern: &str, escape: Option<char>) -> String {
             }
         }
     }
-    regex + ")$"
+    Ok(regex + ")$")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::match_like;
+    use super::{LikeMode, match_like};
 
     #[test]
     fn hostile_pattern_ends_soon() {
         let subject = "a".repeat(20_000);
         let pattern = "%a".repeat(50) + "b";
-        assert!(!match_like(subject.as_bytes(), pattern.as_bytes(), false, &|| Ok(())).unwrap());
+        assert!(
+            !match_like(
+                subject.as_bytes(),
+                pattern.as_bytes(),
+                LikeMode::Text,
+                &|| Ok(())
+            )
+            .unwrap()
+        );
     }
 }

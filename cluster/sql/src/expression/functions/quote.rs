@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use pyralog_types::{Datum, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError, SqlState, parse_integer};
 
-use super::{Functions, bool, text, text_datum, variadic};
-use crate::expression::convert::convert;
+use super::{Functions, bool, is_null_spread, text, text_datum, variadic};
+use crate::expression::convert::{convert, output_text};
 use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
 
@@ -88,7 +88,7 @@ fn split_identifier(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let is_strict = bool(&arguments[1])?;
     let invalid = || SqlError::parameter(format!("string is not a valid identifier: \"{whole}\""));
     let mut parts = Vec::new();
-    let mut rest = whole.trim_start();
+    let mut rest = whole.trim_ascii_start();
     loop {
         let mut part = String::new();
         if let Some(quoted) = rest.strip_prefix('"') {
@@ -103,18 +103,23 @@ fn split_identifier(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             }
             rest = &quoted[end.ok_or_else(invalid)?..];
         } else {
-            let is_part = |next: char| next.is_alphanumeric() || matches!(next, '_' | '$');
+            let is_part = |next: char| {
+                next.is_ascii_alphanumeric() || !next.is_ascii() || matches!(next, '_' | '$')
+            };
             let end = rest.find(|next| !is_part(next)).unwrap_or(rest.len());
-            part = rest[..end].to_lowercase();
+            if rest.starts_with(|first| matches!(first, '0'..='9' | '$')) {
+                return Err(invalid());
+            }
+            part = rest[..end].to_ascii_lowercase();
             rest = &rest[end..];
         }
-        if part.is_empty() || part.starts_with(|first: char| first.is_ascii_digit()) {
+        if part.is_empty() {
             return Err(invalid());
         }
         parts.push(text_datum(part)?);
-        rest = rest.trim_start();
+        rest = rest.trim_ascii_start();
         match rest.strip_prefix('.') {
-            Some(next) => rest = next.trim_start(),
+            Some(next) => rest = next.trim_ascii_start(),
             None if rest.is_empty() || !is_strict => return super::array::build(parts),
             None => return Err(invalid()),
         }
@@ -132,13 +137,18 @@ fn format(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     if arguments[0].is_null() {
         return Ok(Datum::Null);
     }
-    let values = variadic(invocation, arguments, 1);
-    let value = |number: usize| -> Result<Option<Datum>, SqlError> {
+    let values = if is_null_spread(invocation, arguments) {
+        Vec::new()
+    } else {
+        variadic(invocation, arguments, 1)
+    };
+    let value = |number: usize| -> Result<Option<String>, SqlError> {
         let missing = || SqlError::parameter("too few arguments for format()");
         let (datum, from) = values.get(number - 1).ok_or_else(missing)?;
         let environment = invocation.evaluator.environment;
-        let converted = convert(datum, from, &SqlType::Text, environment)?;
-        Ok((!datum.is_null()).then_some(converted))
+        (!datum.is_null())
+            .then(|| output_text(datum, from, environment))
+            .transpose()
     };
     let pattern = text(&arguments[0])?;
     let mut formatted = String::with_capacity(pattern.len());
@@ -160,8 +170,7 @@ fn format(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             let position = last;
             let width = value(position)?;
             let width = width.map_or(Ok(0), |width| {
-                let number: Result<i64, _> = text(&width)?.trim().parse();
-                number.map_err(|_| SqlError::new(SqlState::INVALID_TEXT, "invalid width"))
+                parse_integer(&width, "integer", (-i32::MAX).into(), i32::MAX.into())
             })?;
             specifier.is_left |= width < 0;
             specifier.width = super::to_usize(width.saturating_abs());
@@ -176,9 +185,9 @@ fn format(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
                 let message = "null values cannot be formatted as an SQL identifier";
                 return Err(SqlError::new(SqlState::NULL_NOT_ALLOWED, message));
             }
-            ('I', Some(value)) => quote_identifier(text(value)?),
-            ('L', Some(value)) => quote_literal(text(value)?),
-            (_, Some(value)) => text(value)?.to_owned(),
+            ('I', Some(value)) => quote_identifier(value),
+            ('L', Some(value)) => quote_literal(value),
+            (_, Some(value)) => value.clone(),
         };
         invocation.check_bytes(formatted.len() + value.len() + specifier.width)?;
         let padding = " ".repeat(specifier.width.saturating_sub(value.chars().count()));
@@ -219,29 +228,18 @@ impl<'text> Specifier<'text> {
             kind: 's',
             rest: text,
         };
-        let (number, rest) = split_number(text);
-        if let (Some(number), Some(rest)) = (number, rest.strip_prefix('$')) {
-            if number == 0 {
-                let message = "format specifies argument 0, but arguments are numbered from 1";
-                return Err(SqlError::parameter(message));
-            }
-            specifier.position = Some(number);
-            specifier.rest = rest;
-        }
+        (specifier.position, specifier.rest) = split_position(text)?;
         while let Some(rest) = specifier.rest.strip_prefix('-') {
             specifier.is_left = true;
             specifier.rest = rest;
         }
         if let Some(rest) = specifier.rest.strip_prefix('*') {
-            let (number, after) = split_number(rest);
-            let after = after.strip_prefix('$');
-            specifier.width_argument = Some(match (number, after) {
-                (Some(number), Some(_)) => WidthArgument::At(number),
-                _ => WidthArgument::Next,
-            });
-            specifier.rest = after.unwrap_or(rest);
+            let (position, rest) = split_position(rest)?;
+            specifier.width_argument =
+                Some(position.map_or(WidthArgument::Next, WidthArgument::At));
+            specifier.rest = rest;
         } else {
-            let (width, rest) = split_number(specifier.rest);
+            let (width, rest) = split_number(specifier.rest)?;
             specifier.width = width.unwrap_or(0);
             specifier.rest = rest;
         }
@@ -263,7 +261,26 @@ impl<'text> Specifier<'text> {
     }
 }
 
-fn split_number(text: &str) -> (Option<usize>, &str) {
-    let rest = text.trim_start_matches(|next: char| next.is_ascii_digit());
-    (text[..text.len() - rest.len()].parse().ok(), rest)
+/// Splits off the position of an argument, such as `2$`.
+fn split_position(text: &str) -> Result<(Option<usize>, &str), SqlError> {
+    let (number, rest) = split_number(text)?;
+    match number.zip(rest.strip_prefix('$')) {
+        Some((0, _)) => {
+            let message = "format specifies argument 0, but arguments are numbered from 1";
+            Err(SqlError::parameter(message))
+        }
+        Some((number, rest)) => Ok((Some(number), rest)),
+        None => Ok((None, text)),
+    }
+}
+
+fn split_number(text: &str) -> Result<(Option<usize>, &str), SqlError> {
+    let (digits, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+    if !digits.is_empty() && digits.parse::<i32>().is_err() {
+        return Err(SqlError::new(
+            SqlState::NUMERIC_RANGE,
+            "number is out of range",
+        ));
+    }
+    Ok((digits.parse().ok(), rest))
 }

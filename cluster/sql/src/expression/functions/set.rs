@@ -230,9 +230,13 @@ impl SetRows {
                 if !is_inside {
                     return Ok(None);
                 }
-                let following = next
-                    .add(step)
-                    .map_err(|_| SqlError::out_of_range("numeric"))?;
+                // An overflow lies beyond each stop.
+                let beyond = if step.is_negative() {
+                    Numeric::NEGATIVE_INFINITY
+                } else {
+                    Numeric::INFINITY
+                };
+                let following = next.add(step).unwrap_or(beyond);
                 let current = std::mem::replace(next, following);
                 Ok(Some(Datum::Numeric(current)))
             }

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pyralog_types::{Datum, SqlError, SqlState};
 
-use super::{Functions, array, bytes, int4, integer, regex, text, text_datum, to_usize, variadic};
+use super::{
+    Functions, array, bytes, int4, integer, is_null_spread, regex, text, text_datum, to_usize,
+    variadic,
+};
 use crate::expression::convert::convert;
 use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
@@ -226,6 +229,9 @@ fn character(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
 }
 
 fn concat(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+    if is_null_spread(invocation, arguments) {
+        return Ok(Datum::Null);
+    }
     let (separator, first) = if invocation.name == "concat" {
         ("", 0)
     } else if arguments[0].is_null() {

@@ -28,7 +28,8 @@ fn scalar_text(
             } else {
                 short.clone()
             };
-            text.replacen(' ', "T", 1).replacen(&short, &full, 1)
+            let (local, era) = text.rsplit_once(&short).unwrap_or((&text, ""));
+            format!("{}{full}{era}", local.replacen(' ', "T", 1))
         }
         _ => text,
     })
@@ -97,8 +98,37 @@ pub(in crate::expression::functions) fn to_json(
     sql_type: &SqlType,
     environment: &Environment<'_>,
 ) -> Result<String, SqlError> {
+    to_json_with(",", datum, sql_type, environment)
+}
+
+/// Converts the first argument. If the second is true, each outermost item has its own line.
+pub(super) fn value_to_json(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+    let separator = match arguments.get(1) {
+        Some(Datum::Bool(true)) => ",\n ",
+        _ => ",",
+    };
+    let (sql_type, environment) = (
+        &invocation.types.arguments[0],
+        invocation.evaluator.environment,
+    );
+    text_datum(to_json_with(
+        separator,
+        &arguments[0],
+        sql_type,
+        environment,
+    )?)
+}
+
+fn to_json_with(
+    separator: &str,
+    datum: &Datum,
+    sql_type: &SqlType,
+    environment: &Environment<'_>,
+) -> Result<String, SqlError> {
     Ok(match datum {
         Datum::Text(text) if *sql_type == SqlType::Json => text.to_string(),
+        Datum::Float4(number) if number.is_finite() => datum.to_string(),
+        Datum::Float8(number) if number.is_finite() => datum.to_string(),
         Datum::Array(array) => {
             let element = sql_type.element().unwrap_or(SqlType::Text);
             let items = array.elements().iter();
@@ -111,7 +141,7 @@ pub(in crate::expression::functions) fn to_json(
                     .map(|group| format!("[{}]", group.join(",")))
                     .collect();
             }
-            format!("[{}]", items.join(","))
+            format!("[{}]", items.join(separator))
         }
         Datum::Record(values) => {
             let entries = values.iter().enumerate().map(|(index, value)| {
@@ -124,7 +154,9 @@ pub(in crate::expression::functions) fn to_json(
             });
             format!(
                 "{{{}}}",
-                entries.collect::<Result<Vec<_>, SqlError>>()?.join(",")
+                entries
+                    .collect::<Result<Vec<_>, SqlError>>()?
+                    .join(separator)
             )
         }
         datum => to_jsonb(datum, sql_type, environment)?.to_string(),

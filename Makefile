@@ -20,7 +20,7 @@ SHARE :=
 PREFIX ?= $(HOME)/.local
 # Arguments of the node for `make run`, of `pyralog-testnet up` for `make testnet`, and of nextest for `make t`.
 FLAGS ?=
-# Time for each decoder in `make fuzz`, in seconds.
+# Time for each decoder in `make fuzz` and each generator in `make fuzz-sql`, in seconds.
 FUZZ_SECONDS ?= 60
 
 # Number of two-minute runs of `make chaos` for each system, and the systems: engines, cluster or multisite.
@@ -213,6 +213,11 @@ deny: ## check the dependencies for vulnerabilities, licenses and sources
 .PHONY: fuzz
 fuzz: ## fuzz every decoder for FUZZ_SECONDS each (60)
 	fuzz/run.sh $(FUZZ_SECONDS)
+
+.PHONY: fuzz-sql
+fuzz-sql: ## run SQLsmith, then the checks TLP and NoREC, on both engines and PostgreSQL, for FUZZ_SECONDS each (60)
+	scripts/programs.sh pyralog-node
+	for mode in sqlsmith logic; do scripts/fuzz-sql.py target/bin/pyralog-node $$mode --seconds $(FUZZ_SECONDS); done
 
 .PHONY: fuzz-api
 fuzz-api: ## fuzz REST and GraphQL with Schemathesis, five minutes each

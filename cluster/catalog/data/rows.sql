@@ -61,8 +61,8 @@ insert into kept select distinct 'pg_type'::regclass, type from (
 ) types join pg_type t on t.oid = type
 where typtype <> 'c' and typelem not in (select oid from pg_type where typtype = 'c')
     and type not in (select id from kept);
--- Clients look for functions that return `trigger`.
-insert into kept select 'pg_type', oid from pg_type where typname in ('trigger', 'event_trigger')
+-- Clients look for functions that return `trigger`. Input and output functions use `cstring`.
+insert into kept select 'pg_type', oid from pg_type where typname in ('trigger', 'event_trigger', 'cstring')
     and oid not in (select id from kept);
 insert into kept select distinct 'pg_type'::regclass, other from (
     select unnest(array[typelem, typarray, typbasetype]) as other

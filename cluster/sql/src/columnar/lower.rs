@@ -153,7 +153,12 @@ impl Lowering<'_> {
                 let found = self.ctes.iter().rfind(|(number, _)| *number == scan.cte);
                 let (_, plan) = found.ok_or(Unsupported("recursive query"))?;
                 let plan = plan.clone();
-                self.lower(&plan)
+                let lowered = self.lower(&plan)?;
+                // Its outer row is that of the `WITH`, which may not be that of this scan.
+                if !lowered.correlations.is_empty() {
+                    return Err(Unsupported("WITH query with outer values"));
+                }
+                Ok(lowered)
             }
             _ => Err(Unsupported("node")),
         })

@@ -69,7 +69,7 @@ complete_for() { # complete_for SHELL FILE
 complete_for bash bash-completion/completions/pyralog
 complete_for fish fish/vendor_completions.d/pyralog.fish
 complete_for zsh zsh/site-functions/_pyralog
-install -m 644 LICENSE packaging/README.md "$tree"
+install -m 644 LICENSE packaging/{NOTICE,README.md} "$tree"
 install -Dm 644 packaging/pyralog-node.service "$tree/lib/systemd/system/pyralog-node.service"
 install -Dm 644 packaging/sysusers.conf "$tree/lib/sysusers.d/pyralog.conf"
 install -Dm 644 -t "$tree/share/pyralog/monitoring" packaging/monitoring/{alerts.yml,dashboard.json,prometheus.yml}
@@ -100,7 +100,7 @@ if command -v dpkg-deb >/dev/null; then
   cp -r "$tree"/{bin,lib,share} "$package/usr"
   cp -r "$tree/etc" "$package"
   mv "$package/usr/share/zsh/site-functions" "$package/usr/share/zsh/vendor-completions"
-  install -m 644 packaging/README.md "$package/usr/share/doc/pyralog"
+  install -m 644 packaging/{NOTICE,README.md} "$package/usr/share/doc/pyralog"
   install -m 644 LICENSE "$package/usr/share/doc/pyralog/copyright"
   kib=$(find "$package" -type f -printf '%s\n' | awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }')
   needs=$(depends)

@@ -133,7 +133,8 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("cluster/kv", Kv, &[Primitives, Io]),
     ("cluster/records", Records, &[Primitives]),
     ("cluster/types", Types, &[Primitives, Records]),
-    ("cluster/sql", Sql, &[Primitives, Records, Types]),
+    ("cluster/parser", Sql, &[Types]),
+    ("cluster/sql", Sql, &[Primitives, Records, Types, Sql]),
     (
         "cluster/archive",
         Cluster,

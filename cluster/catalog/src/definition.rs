@@ -241,8 +241,16 @@ pub(crate) fn view_text(
     };
     match found {
         Some(Relation::View(view)) => {
-            let is_pretty = is_pretty(arguments, 1);
-            Ok(text(&deparse_view(view, is_pretty, environment)))
+            let (is_pretty, wrap_column) = match arguments.get(1) {
+                Some(Datum::Int4(column)) => (true, usize::try_from(*column).unwrap_or(usize::MAX)),
+                _ => (is_pretty(arguments, 1), 0),
+            };
+            Ok(text(&deparse_view(
+                view,
+                is_pretty,
+                wrap_column,
+                environment,
+            )))
         }
         _ => Ok(Datum::Null),
     }

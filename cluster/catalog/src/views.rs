@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use pyralog_parser::ast::{ExprKind, Query, QueryBody, SelectItem};
+use pyralog_parser::parse_query;
 use pyralog_sql::catalog::{Name, SearchPath, View};
-use pyralog_sql::query::parse;
-use sqlparser::ast::{Expr, Query, SelectItem, SetExpr, Statement};
 
 use crate::layout::Layout;
 
@@ -60,30 +60,21 @@ pub(crate) fn view(layout: &Layout) -> Option<View> {
 
 /// Returns the names of the columns of a query.
 fn output_names(query: &str) -> Vec<String> {
-    let statements = parse(query).expect("the queries of the views are valid");
-    let Some(Statement::Query(query)) = statements.first() else {
-        return Vec::new();
-    };
-    let items = first_items(query);
-    let names = items.iter().filter_map(|item| match item {
-        SelectItem::ExprWithAlias { alias, .. } => Some(alias.value.clone()),
-        SelectItem::UnnamedExpr(Expr::Identifier(name)) => Some(name.value.clone()),
-        SelectItem::UnnamedExpr(Expr::CompoundIdentifier(parts)) => {
-            parts.last().map(|name| name.value.clone())
-        }
-        _ => None,
-    });
-    names.collect()
+    let query = parse_query(query).expect("the queries of the views are valid");
+    let names = first_items(&query)
+        .iter()
+        .filter_map(|item| match &item.expr.kind {
+            ExprKind::Column(parts) if item.alias.is_none() => parts.last(),
+            _ => item.alias.as_ref(),
+        });
+    names.map(Name::to_string).collect()
 }
 
 /// Returns the output columns of the first `SELECT` of a query.
 fn first_items(query: &Query) -> &[SelectItem] {
-    let mut body = &*query.body;
-    loop {
-        match body {
-            SetExpr::Select(select) => return &select.projection,
-            SetExpr::SetOperation { left, .. } => body = left,
-            _ => return &[],
-        }
+    match &query.body {
+        QueryBody::Select(select) => &select.items,
+        QueryBody::SetOperation { left, .. } => first_items(left),
+        QueryBody::Values(_) => &[],
     }
 }

@@ -10,7 +10,8 @@ use pyralog_sql::ddl::discard_temporary;
 use pyralog_sql::query::datum_bytes;
 use pyralog_sql::write::{Savepoint, lock_tables, set_constraints};
 use pyralog_sql::{
-    CursorMove, DiscardTarget, SessionCommand, Syntax, TransactionModes, parse_statements,
+    CursorMove, DiscardTarget, LockStrength, SessionCommand, Syntax, TableLockMode,
+    TransactionModes, parse_statements,
 };
 use pyralog_types::storage::EmptyStorage;
 use pyralog_types::{Datum, Text};
@@ -169,23 +170,25 @@ impl ClientSession {
         self.check_not_failed()?;
         self.begin().only_definition = None;
         match command {
-            SessionCommand::Begin(_)
+            SessionCommand::Begin(..)
             | SessionCommand::Savepoint(_)
             | SessionCommand::Release(_)
             | SessionCommand::SetTransaction(_)
             | SessionCommand::SetTransactionDefaults(_)
             | SessionCommand::SetConstraints { .. } => self.control_transaction(command),
-            SessionCommand::LockTable {
-                tables,
-                strength,
-                wait,
-            } => {
+            SessionCommand::LockTable { tables, mode, wait } => {
+                let strength = match mode {
+                    TableLockMode::AccessShare | TableLockMode::RowShare => None,
+                    TableLockMode::RowExclusive => Some(LockStrength::KeyShare),
+                    TableLockMode::ShareUpdateExclusive => Some(LockStrength::NoKeyUpdate),
+                    _ => Some(LockStrength::Update),
+                };
                 self.check_block("LOCK TABLE")?;
                 self.repeat_until_locked(|session, snapshot| {
                     let catalog = session.catalog(snapshot);
                     session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                         let writes = Arc::make_mut(writes.expect("the transaction has begun"));
-                        lock_tables(tables, *strength, *wait, environment, writes)
+                        lock_tables(tables, strength, *wait, environment, writes)
                     })
                 })
                 .await?;
@@ -210,9 +213,14 @@ impl ClientSession {
                     }
                     None => self.statements.clear(),
                 }
+                let tag = if name.is_some() {
+                    "DEALLOCATE"
+                } else {
+                    "DEALLOCATE ALL"
+                };
                 let name = name.as_ref().map(ToString::to_string);
                 self.events.push(SessionEvent::Deallocate(name));
-                Ok(complete("DEALLOCATE"))
+                Ok(complete(tag))
             }
             SessionCommand::Declare { .. }
             | SessionCommand::Fetch { .. }
@@ -343,8 +351,11 @@ impl ClientSession {
         if matches!(target, DiscardTarget::All | DiscardTarget::Temporary) {
             self.discard_temporary().await?;
         }
-        if target != DiscardTarget::All {
-            return Ok(complete("DISCARD"));
+        match target {
+            DiscardTarget::Plans => return Ok(complete("DISCARD PLANS")),
+            DiscardTarget::Sequences => return Ok(complete("DISCARD SEQUENCES")),
+            DiscardTarget::Temporary => return Ok(complete("DISCARD TEMP")),
+            DiscardTarget::All => {}
         }
         self.statements.clear();
         self.events.push(SessionEvent::Deallocate(None));
@@ -372,7 +383,7 @@ impl ClientSession {
 
     fn control_transaction(&mut self, command: &SessionCommand) -> Executed {
         match command {
-            SessionCommand::Begin(modes) => {
+            SessionCommand::Begin(modes, tag) => {
                 if self.begin().is_block {
                     let message = "there is already a transaction in progress";
                     self.warn("25001", message);
@@ -380,7 +391,7 @@ impl ClientSession {
                 let transaction = self.begin();
                 transaction.set_modes(*modes)?;
                 transaction.is_block = true;
-                Ok(complete("BEGIN"))
+                Ok(complete(tag))
             }
             SessionCommand::Savepoint(name) => {
                 self.check_block("SAVEPOINT")?;
@@ -677,7 +688,7 @@ impl ClientSession {
         Err(SqlError::new("25P01", message))
     }
 
-    fn check_no_block(&self, command: &str) -> Result<(), SqlError> {
+    pub(crate) fn check_no_block(&self, command: &str) -> Result<(), SqlError> {
         if !self.is_in_block() {
             return Ok(());
         }

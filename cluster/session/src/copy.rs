@@ -29,7 +29,8 @@ pub(crate) fn copy_format(command: &CopyCommand) -> Result<CopyFormat, SqlError>
         ));
     }
     let name = first(command, "format").unwrap_or("text").to_lowercase();
-    Ok(match name.as_str() {
+    check_options(command, &name)?;
+    let format = match name.as_str() {
         "text" => {
             let default = TextFormat::default();
             CopyFormat::Text(TextFormat {
@@ -54,7 +55,81 @@ pub(crate) fn copy_format(command: &CopyCommand) -> Result<CopyFormat, SqlError>
             let message = format!("COPY format \"{name}\" not recognized");
             return Err(SqlError::new("22023", message));
         }
-    })
+    };
+    check_characters(&format)?;
+    Ok(format)
+}
+
+/// Checks that the format has each option. `FREEZE` only tunes PostgreSQL's storage.
+fn check_options(command: &CopyCommand, format: &str) -> Result<(), SqlError> {
+    for (name, values) in &command.options {
+        let is_available = match name.as_str() {
+            "freeze" => command.is_set(name).map(|_| true)?,
+            "header"
+                if values
+                    .iter()
+                    .any(|value| value.eq_ignore_ascii_case("match")) =>
+            {
+                return Err(SqlError::new(
+                    "0A000",
+                    "COPY with HEADER MATCH is not supported",
+                ));
+            }
+            "header" => !command.is_set(name)? || format != "binary",
+            "format" | "encoding" | "delimiter" | "null" | "quote" | "escape"
+                if values.len() != 1 =>
+            {
+                return Err(SqlError::new(
+                    "42601",
+                    format!("{name} requires a parameter"),
+                ));
+            }
+            "format" | "encoding" => true,
+            "delimiter" | "null" => format != "binary",
+            "quote" | "escape" => format == "csv",
+            _ => {
+                return Err(SqlError::new(
+                    "42601",
+                    format!("option \"{name}\" not recognized"),
+                ));
+            }
+        };
+        if !is_available {
+            return Err(SqlError::new(
+                "0A000",
+                format!("COPY {name} is not available in the format {format}"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that delimiters, quotes, escapes and NULL cannot be confused.
+fn check_characters(format: &CopyFormat) -> Result<(), SqlError> {
+    let (delimiter, quote, null) = match format {
+        CopyFormat::Text(text) => (text.delimiter, None, &text.null),
+        CopyFormat::Csv(csv) => (csv.delimiter, Some(csv.quote), &csv.null),
+        CopyFormat::Binary => return Ok(()),
+    };
+    if quote.map_or(
+        matches!(delimiter, b'.' | b'a'..=b'z' | b'0'..=b'9'),
+        |quote| quote == delimiter,
+    ) {
+        return Err(SqlError::new(
+            "22023",
+            format!("COPY delimiter cannot be \"{}\"", char::from(delimiter)),
+        ));
+    }
+    if null
+        .bytes()
+        .any(|byte| [b'\r', b'\n', delimiter].contains(&byte) || Some(byte) == quote)
+    {
+        return Err(SqlError::new(
+            "22023",
+            "COPY null cannot contain a line break, the delimiter or the quote",
+        ));
+    }
+    Ok(())
 }
 
 fn first<'a>(command: &'a CopyCommand, option: &str) -> Option<&'a str> {

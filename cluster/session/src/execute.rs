@@ -28,7 +28,7 @@ fn reads_database(syntax: &Syntax) -> bool {
     !matches!(
         syntax.session_command(),
         Some(
-            SessionCommand::Begin(_)
+            SessionCommand::Begin(..)
                 | SessionCommand::Commit(_)
                 | SessionCommand::Rollback(_)
                 | SessionCommand::Savepoint(_)
@@ -62,6 +62,9 @@ impl ClientSession {
             return Box::pin(self.execute_command(statement, command, parameters)).await;
         }
         self.check_not_failed()?;
+        if let Some(name) = statement.0.syntax.standalone_name() {
+            self.check_no_block(name)?;
+        }
         let is_first = self.transaction.is_none();
         let is_definition = matches!(bound.statement.kind(), StatementKind::Definition);
         let is_write = is_definition || matches!(bound.statement.kind(), StatementKind::Write);

@@ -33,14 +33,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pyralog_primitives::LeafCount;
+pub use pyralog_types::{Name, NameError, ObjectName};
 
 pub use self::access::{Access, Grant, ObjectClass, Privileges, Rights};
 pub use self::keys::{index_entry_key, index_prefix, row_key, row_prefix};
-pub use self::name::{Name, NameError, ObjectId};
+pub use self::name::ObjectId;
 pub use self::relation::{Relation, Sequence, SqlSchema, UserType, View};
 pub use self::role::{Membership, PasswordVerifier, Role, RoleAttribute, RoleAttributes};
 pub(crate) use self::search_path::SYSTEM_SCHEMAS;
-pub use self::search_path::{ObjectName, SearchPath};
+pub use self::search_path::SearchPath;
 use self::system::SystemCache;
 pub use self::system::SystemRows;
 pub use self::table::{

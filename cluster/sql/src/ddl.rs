@@ -29,28 +29,31 @@ mod default;
 mod describe;
 mod drop;
 mod encoding;
+mod maintenance;
 mod name;
 mod privilege;
 mod role;
 mod rows;
 mod sequence;
 mod text;
+mod tuning;
 mod view;
 
+use pyralog_parser::ast::{CommentTarget, Definition, ObjectKind};
 use pyralog_types::{SqlError, SqlState};
 
 use self::change::{Change, unknown_relation};
 use self::create::check_schema_name;
 pub use self::describe::{expression_columns, index_column_names, view_relations};
 pub(crate) use self::encoding::{PastColumn, PastTable};
+pub(crate) use self::maintenance::maintain;
 pub(crate) use self::rows::schema_key;
 pub use self::rows::{add_temporary, load_catalog};
 pub use self::text::typed_default;
-use crate::catalog::{Catalog, ConstraintKind, Privileges, Relation};
+use crate::catalog::{Catalog, ConstraintKind, ObjectName, Privileges, Relation};
 use crate::query::Limits;
 use crate::session::Environment;
 use crate::statement::StatementResult;
-use crate::syntax::{CommentTarget, Definition, ObjectKind};
 use crate::write::{OnCommit, WriteSet};
 
 /// Returns the tag of a statement.
@@ -64,6 +67,7 @@ fn tag(definition: &Definition) -> &'static str {
         Definition::CreateSequence { .. } => "CREATE SEQUENCE",
         Definition::CreateEnum { .. } => "CREATE TYPE",
         Definition::CreateExtension { .. } => "CREATE EXTENSION",
+        Definition::UpdateExtension(_) => "ALTER EXTENSION",
         Definition::AlterTable(alter) => match alter.kind {
             ObjectKind::Index => "ALTER INDEX",
             ObjectKind::View => "ALTER VIEW",
@@ -162,7 +166,7 @@ pub(crate) fn define(
             name,
             is_optional,
             owner,
-        } => change.create_schema(name, *is_optional, owner.as_ref())?,
+        } => change.create_schema(name.as_ref(), *is_optional, owner.as_ref())?,
         Definition::CreateTable(table) => change.create_table(table)?,
         Definition::CreateTableAs(table) => {
             if let Some(count) = change.create_table_as(table)? {
@@ -187,6 +191,13 @@ pub(crate) fn define(
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
             }
             change.notice(format!("{message}, skipping"));
+        }
+        Definition::UpdateExtension(name) => {
+            let name = ObjectName {
+                schema: None,
+                name: name.clone(),
+            };
+            change.resolve(ObjectKind::Extension, &name)?;
         }
         Definition::AlterTable(alter) => change.alter_table(alter)?,
         Definition::AlterSequence(alter) => change.alter_sequence(alter)?,
@@ -228,7 +239,6 @@ impl Change<'_> {
     fn comment(&mut self, target: &CommentTarget, comment: Option<&str>) -> Result<(), SqlError> {
         let comment = comment.filter(|comment| !comment.is_empty());
         match target {
-            CommentTarget::Ignored => Ok(()),
             CommentTarget::Object(kind, name) => {
                 let is_relation = !matches!(
                     kind,

@@ -11,22 +11,26 @@
 //! A definition that no longer binds, or has syntax without a rule here, is printed as stored.
 
 mod analyze;
+mod call;
+mod from;
+mod namespace;
 mod node;
+mod predicate;
 mod print;
 mod query;
 
+use pyralog_parser::ast;
+use pyralog_parser::{parse_expression, parse_query};
 use pyralog_types::SqlError;
-use sqlparser::ast::Statement;
 
 use self::analyze::Analyzer;
+use self::namespace::Namespace;
 use self::print::Printer;
 use crate::catalog::{SearchPath, Table, View};
-use crate::expression::TypedExpression;
-use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder};
-use crate::query::{Context, Scope, ScopeRelation, depth, table_columns, tokenize};
+use crate::expression::bind::Binder;
+use crate::query::{Context, Scope, table_columns};
 use crate::session::Environment;
 use crate::stack::with_depth;
-use crate::syntax::parse_expression;
 
 /// Returns an expression of a table as `pg_get_expr` does. `is_pretty` leaves out parentheses that
 /// it does not need.
@@ -36,42 +40,22 @@ pub fn deparse_expression(
     is_pretty: bool,
     environment: &Environment<'_>,
 ) -> String {
-    let deparsed = with_depth_of(text, || {
-        let node = analyze_expression(text, table, environment)?;
-        let mut printer = Printer::new(is_pretty);
-        printer.expression(&node, false);
-        Ok(printer.into_text())
+    let deparsed = parse_expression(text).and_then(|expr| {
+        with_depth(expr.depth(), || {
+            let node = analyze_expression(&expr, table, environment)?;
+            let mut printer = Printer::new(is_pretty);
+            printer.expression(&node, false);
+            Ok(printer.into_text())
+        })
     });
     deparsed.unwrap_or_else(|_| text.to_owned())
 }
 
-/// Runs a recursion over the syntax tree of a text.
-fn with_depth_of(
-    text: &str,
-    run: impl FnOnce() -> Result<String, SqlError>,
-) -> Result<String, SqlError> {
-    with_depth(depth(&tokenize(text)?), run)
-}
-
 fn analyze_expression(
-    text: &str,
+    expr: &ast::Expr,
     table: Option<&Table>,
     environment: &Environment<'_>,
 ) -> Result<node::Node, SqlError> {
-    let expr = parse_expression(text)?;
-    let columns = table.map(table_columns).unwrap_or_default();
-    let relation = ScopeRelation {
-        name: "".into(),
-        schema: None,
-        columns: columns.clone(),
-        table: None,
-    };
-    let scope = Scope {
-        relations: &[relation],
-        columns: &columns,
-        parent: None,
-        ctes: None,
-    };
     let schema = table.and_then(|table| environment.catalog.schema(table.schema));
     let path = schema.map(|schema| SearchPath::new(vec![schema.name.clone()]));
     let own = Environment {
@@ -82,40 +66,54 @@ fn analyze_expression(
         printed_path: Some(environment.search_path),
         ..Binder::of_definition(&own)
     };
-    let mut collected = Collected::default();
-    let mut analyzer = Analyzer {
-        binder: ExpressionBinder {
-            binder: &binder,
-            scope: &scope,
-            clause: Clause::Select,
-            collected: &mut collected,
-            windows: &[],
-        },
-        has_prefix: false,
+    let context = Context {
+        binder: &binder,
+        outer: None,
+        ctes: None,
     };
-    Ok(analyzer.analyze(&expr)?.node)
+    let columns = table.map(table_columns).unwrap_or_default();
+    let analyzer = Analyzer {
+        context,
+        scope: &Scope {
+            columns: &columns,
+            ..context.empty_scope()
+        },
+        namespace: &Namespace::default(),
+    };
+    Ok(analyzer.analyze(expr)?.node)
 }
 
-/// Returns the query of a view as `pg_get_viewdef` does.
-pub fn deparse_view(view: &View, is_pretty: bool, environment: &Environment<'_>) -> String {
-    let deparsed = with_depth_of(&view.query, || {
-        let query = analyze_view(view, environment)?;
-        let mut printer = Printer::new(is_pretty);
-        printer.query(&query, 0);
-        Ok(printer.into_text())
+/// Returns the query of a view as `pg_get_viewdef` does. Output columns and relations share a line as far as they
+/// end before `wrap_column`.
+pub fn deparse_view(
+    view: &View,
+    is_pretty: bool,
+    wrap_column: usize,
+    environment: &Environment<'_>,
+) -> String {
+    let deparsed = parse_query(&view.query).and_then(|query| {
+        with_depth(query.depth(), || {
+            let query = analyze_view(view, &query, environment)?;
+            let mut printer = Printer {
+                wrap_column,
+                ..Printer::new(is_pretty)
+            };
+            printer.query(&query, true);
+            Ok(printer.into_text())
+        })
     });
     deparsed.unwrap_or_else(|_| format!(" {}", view.query)) + ";"
 }
 
-fn analyze_view(view: &View, environment: &Environment<'_>) -> Result<node::Query, SqlError> {
+fn analyze_view(
+    view: &View,
+    query: &ast::Query,
+    environment: &Environment<'_>,
+) -> Result<node::Query, SqlError> {
     let printed_path = Some(environment.search_path);
     let environment = Environment {
         search_path: &view.search_path,
         ..*environment
-    };
-    let statements = crate::query::parse(&view.query)?;
-    let Some(Statement::Query(query)) = statements.first() else {
-        return Err(SqlError::unsupported("this view"));
     };
     let binder = Binder {
         printed_path,
@@ -126,13 +124,12 @@ fn analyze_view(view: &View, environment: &Environment<'_>) -> Result<node::Quer
         outer: None,
         ctes: None,
     };
-    let mut analyzed = query::analyze_query(&context, query)?;
-    analyzed.rename_columns(&view.columns);
-    Ok(analyzed)
-}
-
-/// Expression with its type.
-struct Typed {
-    node: node::Node,
-    value: TypedExpression,
+    let analyzer = Analyzer {
+        context,
+        scope: &context.empty_scope(),
+        namespace: &Namespace::default(),
+    };
+    let mut node = analyzer.subquery(query)?;
+    node.rename_columns(&view.columns);
+    Ok(node)
 }

@@ -1,7 +1,7 @@
 //! Expressions: binding with PostgreSQL's type rules, and evaluation over [`Datum`]s.
 //!
 //! ```text
-//! SQL text ─ sqlparser ─▶ syntax tree ─ bind ─▶ Expression ─ Evaluator::evaluate ─▶ Datum
+//! SQL text ─ parse ─▶ syntax tree ─ bind ─▶ Expression ─ Evaluator::evaluate ─▶ Datum
 //! ```
 //!
 //! - `signature` has the functions, operators and casts of PostgreSQL 15, exported from it.
@@ -31,29 +31,27 @@ use std::sync::Arc;
 use pyralog_types::Datum;
 
 pub use self::evaluate::Evaluator;
-pub use self::functions::quote_identifier;
 pub use self::system::{
     call_system_function, is_relation_visible, parse_object_name, split_identifiers,
 };
 pub(crate) use self::{
     bind::{
         Aggregate, ExpressionBinder, Pending, SetCall, WindowCall, WindowFunction, check_collation,
-        operator_symbol,
     },
-    coerce::{CastContext, can_convert, can_refer, common_type},
+    coerce::{CastContext, can_convert, can_refer, common_type, list_element_type},
     convert::{convert as convert_value, output_text, parse_text, to_numeric as number},
     functions::{
         RegexCache,
         aggregate::{AggregateFunction, AggregateState},
-        is_reserved,
         set::SetRows,
     },
-    resolve::resolve_operator,
+    resolve::{resolve_function, resolve_named, resolve_operator},
     signature::{Function, Volatility, find_function, has_cast, internal},
     simplify::{extract_common, replace_nulls, simplify},
 };
 use crate::query::Plan;
 use crate::sql_type::{SqlType, TypeModifier};
+pub use pyralog_parser::quote_identifier;
 
 /// Expression with resolved columns, functions and types.
 #[derive(Clone, Debug)]
@@ -166,6 +164,8 @@ pub struct Subquery {
     pub(crate) plan: Arc<Plan>,
     /// Values of the outer row that the subquery uses.
     pub(crate) captures: Vec<Expression>,
+    /// Set if it runs for each row, and calls a volatile function.
+    pub(crate) is_volatile: bool,
 }
 
 /// Use of the rows of a subquery.
@@ -221,11 +221,16 @@ impl Comparison {
         }
     }
 
+    /// Reports whether the operator needs an order, and not only equality.
+    pub(crate) fn is_ordering(self) -> bool {
+        !matches!(self, Self::Equal | Self::NotEqual)
+    }
+
     /// Finds the comparison with a symbol.
     pub(crate) fn find(symbol: &str) -> Option<Self> {
         Some(match symbol {
             "=" => Self::Equal,
-            "<>" | "!=" => Self::NotEqual,
+            "<>" => Self::NotEqual,
             "<" => Self::Less,
             "<=" => Self::LessOrEqual,
             ">" => Self::Greater,
@@ -285,9 +290,7 @@ impl TypedExpression {
 impl PartialEq for Expression {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Constant(one), Self::Constant(two)) => {
-                one == two && one.is_null() == two.is_null()
-            }
+            (Self::Constant(one), Self::Constant(two)) => one.is_identical(two),
             (Self::Parameter(one), Self::Parameter(two))
             | (Self::Column(one), Self::Column(two))
             | (Self::Outer(one), Self::Outer(two)) => one == two,
@@ -312,14 +315,7 @@ impl PartialEq for Expression {
                 one == two && otherwise == other
             }
             (Self::Quantified(one), Self::Quantified(two)) => {
-                let operators = match (&one.operator, &two.operator) {
-                    (Operator::Compare(one), Operator::Compare(two)) => one == two,
-                    (Operator::Function(one, _), Operator::Function(two, _)) => {
-                        one.name == two.name
-                    }
-                    _ => false,
-                };
-                operators
+                one.operator == two.operator
                     && one.is_all == two.is_all
                     && one.left == two.left
                     && one.array == two.array

@@ -15,6 +15,7 @@
 //!
 //! Values are in [`pyralog_types`]. `docs/src/spec/sql.md` lists the differences from PostgreSQL.
 
+mod builtin;
 pub mod catalog;
 pub mod columnar;
 pub mod ddl;
@@ -29,9 +30,14 @@ pub mod shared;
 mod sql_type;
 mod stack;
 mod statement;
-mod syntax;
 pub mod write;
 
+pub use pyralog_parser::ast::{
+    CopyCommand, CopySource, CursorMove, DiscardTarget, DoBlock, DoStatement, ExceptionHandler,
+    IsolationLevel, LockStrength, LockWait, SessionCommand, Syntax, TableLockMode,
+    TransactionModes,
+};
+pub use pyralog_parser::{find_parameter, parse_statements};
 pub use session::{
     ConnectedClient, Environment, NoSystemRelations, Session, SettingInfo, SystemCatalog,
     SystemRelation, VirtualRelation, VirtualRows,
@@ -40,9 +46,4 @@ pub use sql_type::{Field, SqlType, TypeModifier};
 pub use statement::{
     CommandTag, PreparedStatement, StatementKind, StatementResult, execute, insert_rows,
     prepare_statement,
-};
-pub use syntax::{
-    CopyCommand, CopySource, CursorMove, DiscardTarget, DoBlock, DoStatement, ExceptionHandler,
-    IsolationLevel, LockStrength, LockWait, SessionCommand, Syntax, TransactionModes,
-    find_parameter, parse_statements,
 };

@@ -24,39 +24,31 @@
 mod as_of;
 mod bind;
 mod budget;
-mod dialect;
 mod execute;
 mod explain;
 mod key_ranges;
-pub(crate) mod limits;
 mod memory_storage;
 mod optimize;
 pub(crate) mod plan;
 mod prepare;
 mod run;
 mod scope;
-mod tokens;
 
-pub(crate) use self::as_of::{PointInTime, query_text};
+pub(crate) use self::as_of::PointInTime;
 pub(crate) use self::bind::{
-    BoundQuery, CHANGE_COLUMN_COUNT, Context, CteScope, OutputColumn, bind_columns, bind_subquery,
-    history_table_mut, output_name, table_columns,
+    BoundQuery, CHANGE_COLUMN_COUNT, Context, CteScope, OutputColumn, ResolvedNames, bind_columns,
+    bind_subquery, history_table_mut, output_name, project_sets, resolve_names, table_columns,
 };
 pub(crate) use self::budget::PoolShare;
 pub use self::budget::{Limits, MemoryPool, datum_bytes};
 pub(crate) use self::explain::{ExplainOptions, Explainer, Node};
 pub(crate) use self::key_ranges::key_ranges;
-pub use self::limits::parse;
-pub(crate) use self::limits::{
-    CHAIN_LENGTH_MAX, depth, one_row_query, parser_error, restore_operators, tokenize,
-    tokenize_stored, with_parser,
-};
 pub use self::memory_storage::MemoryStorage;
 pub(crate) use self::optimize::{
     measure, measure_expression, optimize_bounded, optimize_expression,
 };
 pub use self::plan::Plan;
-pub(crate) use self::plan::{Exclusion, Frame, SYSTEM_COLUMN_COUNT, SetOperation, SortKey, Values};
+pub(crate) use self::plan::{Cte, Frame, SYSTEM_COLUMN_COUNT, SetOperation, SortKey, Values};
 pub(crate) use self::prepare::bind_unoptimized;
 pub use self::prepare::{
     AssignmentTarget, BoundExpression, Portal, Prepared, ResultColumn, bind_expression, prepare,
@@ -64,4 +56,3 @@ pub use self::prepare::{
 };
 pub use self::run::Run;
 pub(crate) use self::scope::{Level, Scope, ScopeColumn, ScopeRelation};
-pub(crate) use self::tokens::split_exclusion;

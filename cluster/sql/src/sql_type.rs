@@ -20,10 +20,10 @@ mod name;
 use std::fmt;
 use std::sync::Arc;
 
-use pyralog_types::{ColumnType, EnumType};
+use pyralog_types::{ColumnType, EnumType, SqlError, SqlState};
 
 pub use self::modifier::TypeModifier;
-pub(crate) use self::name::{TypeName, parse_type_name};
+pub(crate) use self::name::{NamedType, find_type, parse_type_name, type_modifier};
 use crate::catalog::ObjectId;
 
 /// Category of types, which decides between functions of one name.
@@ -151,6 +151,67 @@ impl SqlType {
         }
     }
 
+    /// Reports whether PostgreSQL calls this type `record`.
+    pub(crate) fn is_row(&self) -> bool {
+        matches!(self, Self::Row(_) | Self::Record)
+    }
+
+    /// Reports whether this is a row with known fields, or an array of such rows.
+    pub(crate) fn has_fields(&self) -> bool {
+        match self {
+            Self::Array(element) => element.has_fields(),
+            other => matches!(other, Self::Row(_)),
+        }
+    }
+
+    /// Reports whether the other type is `record` or `record[]`, and this is the same with known fields.
+    pub(crate) fn refines(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Array(one), Self::Array(two)) => one.refines(two),
+            pair => matches!(pair, (Self::Row(_), Self::Record)),
+        }
+    }
+
+    /// Reports whether two types differ at most in the names of fields.
+    pub(crate) fn has_same_structure(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Array(one), Self::Array(two)) => one.has_same_structure(two),
+            (Self::Row(one), Self::Row(two)) => {
+                let mut fields = one.iter().zip(two.iter());
+                one.len() == two.len()
+                    && fields.all(|(one, two)| one.field_type.has_same_structure(&two.field_type))
+            }
+            _ => self == other,
+        }
+    }
+
+    /// Checks that values can be grouped.
+    pub(crate) fn check_equality(&self) -> Result<(), SqlError> {
+        self.check_operator("equality", &[Self::Json, Self::Void])
+    }
+
+    /// Checks that values can be sorted.
+    pub(crate) fn check_ordering(&self) -> Result<(), SqlError> {
+        self.check_operator(
+            "ordering",
+            &[Self::Json, Self::Void, Self::Xid, Self::Aclitem],
+        )
+    }
+
+    fn check_operator(&self, kind: &str, lacking: &[Self]) -> Result<(), SqlError> {
+        match self {
+            Self::Array(element) => element.check_operator(kind, lacking),
+            Self::Row(fields) => fields
+                .iter()
+                .try_for_each(|field| field.field_type.check_operator(kind, lacking)),
+            _ if lacking.contains(self) => {
+                let message = format!("could not identify an {kind} operator for type {self}");
+                Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, message))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the category.
     pub(crate) fn category(&self) -> Category {
         match self {
@@ -237,7 +298,10 @@ impl SqlType {
     /// Finds a built-in type, or an array of one, by its name in `pg_type`.
     pub fn from_type_name(name: &str) -> Option<Self> {
         if let Some(element) = name.strip_prefix('_') {
-            return Self::from_type_name(element).map(Self::array_of);
+            let has_array = |element: &Self| element.facts().is_some_and(|facts| facts.3 != 0);
+            return Self::from_type_name(element)
+                .filter(has_array)
+                .map(Self::array_of);
         }
         let mut types = Self::SIMPLE.iter();
         let found = types.find(|simple| simple.facts().is_some_and(|facts| facts.0 == name));

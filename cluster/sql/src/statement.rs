@@ -28,17 +28,20 @@
 use std::fmt;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{
+    CopySource, Definition, Maintenance, Node, SessionCommand, Syntax, Truncate,
+};
+use pyralog_parser::parse_query;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use crate::catalog::Privileges;
-use crate::ddl::define;
+use crate::ddl::{define, maintain};
 use crate::expression::quote_identifier;
 use crate::privilege::{RelationAccess, check_accesses};
 use crate::query::{ExplainOptions, Limits, Prepared, ResultColumn, prepare_query};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 use crate::stack::with_depth;
-use crate::syntax::{CopySource, Definition, Node, SessionCommand, Syntax, Truncate, parse_query};
 use crate::write::{
     BoundCopy, BoundWrite, LockingQuery, WriteSet, bind_copy, bind_write, prepare_locking, truncate,
 };
@@ -62,7 +65,7 @@ enum StatementPlan {
     CopyIn(Box<SessionCommand>, BoundCopy),
     /// Command of the session, with the query that it names.
     Session(Box<SessionCommand>, Option<Prepared>),
-    Ignored(&'static str),
+    Maintenance(Box<Maintenance>),
 }
 
 /// Kind of a statement: who executes it.
@@ -130,9 +133,14 @@ fn prepare(
     parameters: &[SqlType],
     environment: &Environment<'_>,
 ) -> Result<PreparedStatement, SqlError> {
+    let current = environment.session.database_name();
+    if let Some(other) = syntax.databases.iter().find(|name| ***name != *current) {
+        let message = format!("cross-database references are not implemented: \"{other}\"");
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     let plan = match &syntax.node {
         Node::Query(query) if query.locking.is_empty() => {
-            StatementPlan::Query(prepare_query(&query.query, parameters, environment)?)
+            StatementPlan::Query(prepare_query(query, parameters, environment)?)
         }
         Node::Query(query) => {
             StatementPlan::Locking(prepare_locking(query, parameters, environment)?)
@@ -140,7 +148,7 @@ fn prepare(
         Node::Write(write) => StatementPlan::Write(bind_write(write, parameters, environment)?),
         Node::Truncate(truncate) => StatementPlan::Truncate(truncate.clone()),
         Node::Session(command) => prepare_command(command, parameters, environment)?,
-        Node::Ignored(tag) => StatementPlan::Ignored(tag),
+        Node::Maintenance(statement) => StatementPlan::Maintenance(statement.clone()),
         Node::Definition(definition) => {
             StatementPlan::Definition(definition.clone(), syntax.depth, syntax.text.clone())
         }
@@ -183,7 +191,7 @@ fn prepare_command(
                 Some(parse_query(&text)?)
             }
             CopySource::Query(query) => match &query.node {
-                Node::Query(query) if !copy.is_input => Some(query.query.clone()),
+                Node::Query(query) if !copy.is_input => Some(query.clone()),
                 _ => return Err(SqlError::unsupported("this statement in COPY")),
             },
         },
@@ -192,7 +200,7 @@ fn prepare_command(
             parameters: Some(query),
             ..
         } => match &query.node {
-            Node::Query(query) => Some(query.query.clone()),
+            Node::Query(query) => Some(query.clone()),
             _ => None,
         },
         _ => None,
@@ -254,14 +262,7 @@ fn execute_plan(
                 run(writes)
             }
         }
-        StatementPlan::Ignored(tag) => {
-            let mut result = StatementResult::new(tag, None);
-            let message = format!("{tag} does nothing in this database");
-            result
-                .notices
-                .push(SqlError::new(SqlState::SUCCESS, message));
-            Ok(result)
-        }
+        StatementPlan::Maintenance(statement) => maintain(statement, limits, environment, writes),
         StatementPlan::Session(..) | StatementPlan::CopyIn(..) => {
             let message = "the session executes this command itself";
             Err(SqlError::new(SqlState::INTERNAL, message))
@@ -315,7 +316,7 @@ impl PreparedStatement {
             StatementPlan::Truncate(_)
             | StatementPlan::Definition(..)
             | StatementPlan::Session(_, None)
-            | StatementPlan::Ignored(_) => Ok(()),
+            | StatementPlan::Maintenance(_) => Ok(()),
         }
     }
 
@@ -346,7 +347,9 @@ impl PreparedStatement {
             }
             StatementPlan::CopyIn(command, _) => StatementKind::CopyIn(command),
             StatementPlan::Session(command, _) => StatementKind::Session(command),
-            StatementPlan::Definition(..) | StatementPlan::Ignored(_) => StatementKind::Definition,
+            StatementPlan::Definition(..) | StatementPlan::Maintenance(_) => {
+                StatementKind::Definition
+            }
         }
     }
 
@@ -359,6 +362,7 @@ impl PreparedStatement {
         match &self.plan {
             StatementPlan::Write(write) => write.accesses.iter().all(is_permitted),
             StatementPlan::CopyIn(_, copy) => is_permitted(&copy.access),
+            StatementPlan::Maintenance(_) => true,
             _ => false,
         }
     }

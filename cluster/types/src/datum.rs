@@ -14,12 +14,13 @@ use crate::integer::is_space;
 use crate::jsonb::Jsonb;
 use crate::numeric::Numeric;
 use crate::uuid::Uuid;
+use crate::{SqlError, SqlState};
 
 /// Value of a column or expression: 24 bytes, and a clone copies no content.
 ///
 /// The order is that of `ORDER BY`: NULL comes last and equals itself, `1.0` equals `1.00`.
-/// SQL's operator `=`, for which NULL is unknown, is not `==`. Only values of one type may be
-/// compared; others have a fixed but meaningless order.
+/// SQL's operator `=`, for which NULL is unknown, is not `==`. Values of different types have a
+/// fixed but meaningless order, so queries compare with [`Datum::try_cmp`].
 ///
 /// `Display` writes the text form, and `NULL` for NULL. The text of a `jsonb` can be thousands
 /// of times longer than its cell, because of numbers such as `1e131071`: write the values of
@@ -76,6 +77,64 @@ impl Datum {
         matches!(self, Self::Null)
     }
 
+    /// Compares two values. Different types, also of elements or fields, are an internal error: the binder
+    /// converts operands.
+    pub fn try_cmp(&self, other: &Self) -> Result<Ordering, SqlError> {
+        self.check_comparable(other)?;
+        Ok(self.cmp(other))
+    }
+
+    /// Checks that two values have the same type, as far as they show it.
+    pub fn check_comparable(&self, other: &Self) -> Result<(), SqlError> {
+        match (self, other) {
+            (Self::Null, _) | (_, Self::Null) => Ok(()),
+            (Self::Array(one), Self::Array(two)) => {
+                match [one, two]
+                    .map(|array| array.elements().iter().find(|element| !element.is_null()))
+                {
+                    [Some(one), Some(two)] => one.check_comparable(two),
+                    _ => Ok(()),
+                }
+            }
+            (Self::Record(one), Self::Record(two)) if one.len() == two.len() => one
+                .iter()
+                .zip(two.iter())
+                .try_for_each(|(one, two)| one.check_comparable(two)),
+            _ if self.rank() == other.rank() && !matches!(self, Self::Record(_)) => Ok(()),
+            _ => Err(SqlError::new(
+                SqlState::INTERNAL,
+                "cannot compare values of different types",
+            )),
+        }
+    }
+
+    /// Reports whether no function can tell two values apart. `1.0` and `1.00` are equal, but not identical.
+    pub fn is_identical(&self, other: &Self) -> bool {
+        let are_identical = |one: &[Self], two: &[Self]| {
+            one.len() == two.len() && one.iter().zip(two).all(|(one, two)| one.is_identical(two))
+        };
+        match (self, other) {
+            (Self::Float4(one), Self::Float4(two)) => {
+                one.to_bits() == two.to_bits() || one.is_nan() && two.is_nan()
+            }
+            (Self::Float8(one), Self::Float8(two)) => {
+                one.to_bits() == two.to_bits() || one.is_nan() && two.is_nan()
+            }
+            (Self::Numeric(one), Self::Numeric(two)) => one == two && one.scale() == two.scale(),
+            (Self::Char(one), Self::Char(two)) => one == two,
+            (Self::Interval(one), Self::Interval(two)) => {
+                (one.months, one.days, one.micros) == (two.months, two.days, two.micros)
+            }
+            (Self::Jsonb(one), Self::Jsonb(two)) => one == two && have_same_scales(one, two),
+            (Self::Array(one), Self::Array(two)) => {
+                one.dimensions() == two.dimensions()
+                    && are_identical(one.elements(), two.elements())
+            }
+            (Self::Record(one), Self::Record(two)) => are_identical(one, two),
+            _ => self == other,
+        }
+    }
+
     /// Returns a number for each variant; that of NULL is the largest.
     fn rank(&self) -> u8 {
         match self {
@@ -101,6 +160,24 @@ impl Datum {
             Self::Record(_) => 19,
             Self::Null => u8::MAX,
         }
+    }
+}
+
+/// Reports whether the numbers of two equal documents have the same scales.
+fn have_same_scales(one: &Jsonb, two: &Jsonb) -> bool {
+    match (one, two) {
+        (Jsonb::Number(one), Jsonb::Number(two)) => one.get().scale() == two.get().scale(),
+        (Jsonb::Array(one), Jsonb::Array(two)) => one
+            .items()
+            .iter()
+            .zip(two.items())
+            .all(|(one, two)| have_same_scales(one, two)),
+        (Jsonb::Object(one), Jsonb::Object(two)) => one
+            .entries()
+            .iter()
+            .zip(two.entries())
+            .all(|((_, one), (_, two))| have_same_scales(one, two)),
+        _ => true,
     }
 }
 
@@ -196,8 +273,35 @@ fn write_record(fields: &[Datum], f: &mut fmt::Formatter<'_>) -> fmt::Result {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn values_of_different_types_have_no_order() {
+        let wrappers: [fn(Datum) -> Datum; 3] = [
+            |value| value,
+            |value| Datum::Record([Datum::Null, value].into()),
+            |value| {
+                Datum::Array(
+                    Array::from_elements(vec![Datum::Null, value])
+                        .unwrap()
+                        .into(),
+                )
+            },
+        ];
+        for wrap in wrappers {
+            let compare = |other| {
+                wrap(Datum::Int4(2))
+                    .try_cmp(&wrap(other))
+                    .map_err(|error| error.state())
+            };
+            assert_eq!(compare(Datum::Int4(1)), Ok(Ordering::Greater));
+            assert_eq!(compare(Datum::Null), Ok(Ordering::Less));
+            assert_eq!(compare(Datum::Int8(1)), Err(SqlState::INTERNAL));
+        }
+    }
+
     #[test]
     fn datum_is_small() {
-        assert_eq!(size_of::<super::Datum>(), 24);
+        assert_eq!(size_of::<Datum>(), 24);
     }
 }

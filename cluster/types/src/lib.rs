@@ -48,6 +48,7 @@ mod integer;
 mod jsonb;
 mod key;
 mod modifier;
+mod name;
 mod numeric;
 mod sql_error;
 pub mod storage;
@@ -74,6 +75,7 @@ pub use key::{
     prefix_end, scalar_type, split_key_column,
 };
 pub use modifier::{CharacterLimit, IntervalModifier, NumericModifier, SecondsPrecision};
+pub use name::{NAME_BYTES_MAX, Name, NameError, ObjectName};
 pub use numeric::{
     DivisionError, NUMERIC_INTEGER_DIGITS_MAX, NUMERIC_SCALE_MAX, Numeric, NumericOverflow,
     Variance,

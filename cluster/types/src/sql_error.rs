@@ -147,6 +147,8 @@ sql_states! {
     CHECK_VIOLATION = "23514";
     /// `dependent_objects_still_exist`
     DEPENDENT_OBJECTS = "2BP01";
+    /// `active_sql_transaction`
+    ACTIVE_TRANSACTION = "25001";
     /// `read_only_sql_transaction`
     READ_ONLY_TRANSACTION = "25006";
     /// `lock_not_available`
@@ -169,10 +171,14 @@ sql_states! {
     OBJECT_DEFINITION = "42P17";
     /// `too_many_columns`
     TOO_MANY_COLUMNS = "54011";
+    /// `too_many_arguments`
+    TOO_MANY_ARGUMENTS = "54023";
     /// `invalid_name`
     INVALID_NAME = "42602";
     /// `reserved_name`
     RESERVED_NAME = "42939";
+    /// `invalid_cursor_definition`
+    CURSOR_DEFINITION = "42P11";
     /// `invalid_table_definition`
     TABLE_DEFINITION = "42P16";
     /// `invalid_foreign_key`
@@ -203,6 +209,8 @@ sql_states! {
     AMBIGUOUS_COLUMN = "42702";
     /// `duplicate_alias`
     DUPLICATE_ALIAS = "42712";
+    /// Name that several relations of a query have.
+    AMBIGUOUS_ALIAS = "42P09";
     /// `ambiguous_function`
     AMBIGUOUS_FUNCTION = "42725";
     /// `grouping_error`

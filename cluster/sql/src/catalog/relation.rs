@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use pyralog_types::{ColumnType, EnumType};
 
-use super::name::{Name, ObjectId};
 use super::search_path::SearchPath;
 use super::table::{ColumnPosition, Table};
+use super::{Name, ObjectId};
 
 /// Schema: a namespace for relations and types.
 #[derive(Clone, Debug, PartialEq, Eq)]

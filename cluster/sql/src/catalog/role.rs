@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+pub use pyralog_parser::ast::RoleAttribute;
 use pyralog_types::Timestamp;
 
 use super::Catalog;
-use super::name::{Name, ObjectId};
+use super::{Name, ObjectId};
 
 /// User, or group of users.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,25 +43,6 @@ pub struct Membership {
 /// Stored form of a password, from which nobody can derive it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PasswordVerifier(Arc<str>);
-
-/// Attribute of a role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RoleAttribute {
-    /// `SUPERUSER`: no privilege is checked.
-    Superuser = 1,
-    /// `INHERIT`: the role has the privileges of the roles of which it is a member.
-    Inherit = 2,
-    /// `CREATEROLE`
-    CreateRole = 4,
-    /// `CREATEDB`, which has no effect.
-    CreateDatabase = 8,
-    /// `LOGIN`
-    Login = 16,
-    /// `REPLICATION`, which has no effect.
-    Replication = 32,
-    /// `BYPASSRLS`, which has no effect.
-    BypassRowSecurity = 64,
-}
 
 /// Set of attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

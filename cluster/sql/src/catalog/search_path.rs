@@ -1,11 +1,9 @@
 //! Lookup of names without a schema.
 
-use std::fmt;
 use std::sync::Arc;
 
-use super::Catalog;
-use super::name::{Name, ObjectId};
 use super::relation::{Relation, SqlSchema, UserType};
+use super::{Catalog, Name, ObjectId, ObjectName};
 
 /// Schemas of the system catalogue. They exist although no [`Catalog`] has them.
 pub(crate) const SYSTEM_SCHEMAS: [&str; 2] = ["pg_catalog", "information_schema"];
@@ -19,15 +17,6 @@ pub struct SearchPath {
     /// Whether temporary objects hide others. Texts that are stored, such as those of views, must mean
     /// the same for all sessions.
     has_temporary: bool,
-}
-
-/// Name of an object, perhaps with its schema.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ObjectName {
-    /// Schema, if the statement names it.
-    pub schema: Option<Name>,
-    /// Name in the schema.
-    pub name: Name,
 }
 
 impl SearchPath {
@@ -77,15 +66,6 @@ impl SearchPath {
 impl Default for SearchPath {
     fn default() -> Self {
         Self::new(vec![Name::public()])
-    }
-}
-
-impl fmt::Display for ObjectName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(schema) = &self.schema {
-            write!(f, "{schema}.")?;
-        }
-        self.name.fmt(f)
     }
 }
 

@@ -1,8 +1,10 @@
 //! Tables with their columns, indexes and constraints.
 
+pub use pyralog_parser::ast::{Deferral, ReferentialAction};
+
 use pyralog_types::{ColumnOrder, ColumnType, Datum};
 
-use super::name::{Name, ObjectId};
+use super::{Name, ObjectId};
 
 /// Position of a column in its table and in stored rows, from 0. `attnum` is one more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -179,34 +181,6 @@ pub struct ForeignKey {
     pub on_update: ReferentialAction,
     /// Set for `MATCH FULL`: all columns are NULL or none.
     pub is_full_match: bool,
-}
-
-/// Action on rows whose referenced row changes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReferentialAction {
-    /// The statement fails, unless another change repairs the reference.
-    #[default]
-    NoAction,
-    /// The statement fails.
-    Restrict,
-    /// The rows change or are deleted too.
-    Cascade,
-    /// The columns become NULL.
-    SetNull,
-    /// The columns get their defaults.
-    SetDefault,
-}
-
-/// Moment at which a constraint is checked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Deferral {
-    /// After each statement.
-    #[default]
-    NotDeferrable,
-    /// After each statement, unless the transaction defers it.
-    InitiallyImmediate,
-    /// At the commit.
-    InitiallyDeferred,
 }
 
 impl Table {

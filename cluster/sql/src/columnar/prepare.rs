@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Node, Syntax};
 use pyralog_types::{Datum, SqlError};
 
 use super::lower::Lowering;
@@ -11,7 +12,6 @@ use crate::query::{Limits, Plan, Portal, Prepared, Run, bind_unoptimized};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 use crate::stack::with_step;
-use crate::syntax::{Node, Syntax};
 
 /// Rows that an engine returns for a [`Relation`].
 pub type RowSource = Box<dyn Iterator<Item = Vec<Datum>> + Send>;
@@ -40,7 +40,7 @@ impl ColumnarQuery {
             return Ok(None);
         }
         let mut relations = Vec::new();
-        let prepared = bind_unoptimized(&query.query, types, environment, |mut plan| {
+        let prepared = bind_unoptimized(query, types, environment, |mut plan| {
             let run = Run::for_constants();
             let evaluator = run.evaluator(environment, &[]);
             set_parameters(&mut plan, parameters, &evaluator)?;

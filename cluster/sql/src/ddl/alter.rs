@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{
+    AlterTable, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax, ObjectKind,
+    TableChange,
+};
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::change::{Change, unknown_relation};
 use super::default::uses_sequence;
 use super::drop::Dependents;
 use super::text::rename_column;
+use super::tuning::{check_index_tuning, check_table_tuning};
 use crate::catalog::{
-    ColumnPosition, ConstraintKind, Deferral, Generation, IndexTerm, Name, ObjectId, Relation,
-    RowKey, Table,
+    ColumnPosition, ConstraintKind, Generation, IndexTerm, Name, ObjectId, Relation, RowKey, Table,
 };
 use crate::query::Run;
-use crate::syntax::{
-    AlterTable, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax, ObjectKind,
-    TableChange,
-};
 use crate::write::{TableRules, Writer, bind_rule, find_table};
 
 /// Function that returns the new value of a column from a row.
@@ -61,23 +61,22 @@ impl Change<'_> {
                     let error = SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
                     return Err(error.with_hint(hint));
                 }
-                TableChange::Ignored => {}
+                TableChange::Tuning(option) if id != relation.id() => {
+                    check_index_tuning(std::slice::from_ref(option))?
+                }
                 change => match &relation {
                     Relation::Table(_) if id == relation.id() => self.change_table(id, change)?,
                     Relation::View(view) => {
                         let TableChange::RenameColumn(old, new) = change else {
                             return Err(SqlError::unsupported("this change of a view"));
                         };
-                        let catalog = self.catalog.clone();
                         let mut view = (**view).clone();
-                        let columns = view.columns.clone();
                         let column = view.columns.iter_mut().find(|column| *column == old);
                         *column.ok_or_else(|| {
                             let message = format!("column \"{old}\" does not exist");
                             SqlError::new(SqlState::UNDEFINED_COLUMN, message)
                         })? = new.clone();
                         self.put_relation(view.into())?;
-                        self.rename_in_views(id, &catalog, Some(&columns))?;
                     }
                     _ => {
                         let message = format!("\"{}\" is not a table", alter.name.name);
@@ -139,7 +138,8 @@ impl Change<'_> {
                 self.put_relation(table.into())?;
                 self.validate(id, is_reference.then_some(constraint))
             }
-            TableChange::AlterConstraint(name, is_deferrable, is_deferred) => {
+            TableChange::Tuning(option) => check_table_tuning(&table, std::slice::from_ref(option)),
+            TableChange::AlterConstraint(name, deferral) => {
                 let constraint = find_constraint(&mut table, name)?;
                 if !matches!(constraint.kind, ConstraintKind::ForeignKey(_)) {
                     let message = format!(
@@ -148,11 +148,7 @@ impl Change<'_> {
                     );
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
-                constraint.deferral = match (is_deferrable, is_deferred) {
-                    (_, Some(true)) => Deferral::InitiallyDeferred,
-                    (Some(true), _) => Deferral::InitiallyImmediate,
-                    _ => Deferral::NotDeferrable,
-                };
+                constraint.deferral = *deferral;
                 self.put_relation(table.into())
             }
             TableChange::RenameColumn(old, new) => self.rename_table_column(table, old, new),
@@ -184,7 +180,7 @@ impl Change<'_> {
             TableChange::Rename(_)
             | TableChange::SetSchema(_)
             | TableChange::Owner(_)
-            | TableChange::Ignored => Ok(()),
+            | TableChange::Redundant => Ok(()),
         }
     }
 
@@ -382,6 +378,8 @@ impl Change<'_> {
         self.drop_own_references(&mut table, &description, &mut dependents);
         self.replace_table(&Arc::new(old.clone()), table)?;
         self.drop_unsupported_references(id, &description, &mut dependents)?;
+        // `GROUP BY` may rely on a primary key.
+        self.drop_broken_views(&description, &mut dependents)?;
         dependents.finish(&description, is_cascade, self)
     }
 
@@ -394,7 +392,6 @@ impl Change<'_> {
         let schema = relation.schema();
         self.check_create(schema)?;
         self.relation_exists(schema, name, false)?;
-        let catalog = self.catalog.clone();
         match relation {
             Relation::Table(table) => {
                 let mut table = self.table(table.id)?;
@@ -425,6 +422,7 @@ impl Change<'_> {
                 self.put_relation(view.into())?;
             }
             Relation::Sequence(sequence) => {
+                let catalog = self.catalog.clone();
                 let mut sequence = (**sequence).clone();
                 sequence.name = name.clone();
                 self.put_relation(sequence.clone().into())?;
@@ -441,7 +439,7 @@ impl Change<'_> {
                 }
             }
         }
-        self.rename_in_views(id, &catalog, None)
+        Ok(())
     }
 
     fn move_relation(&mut self, relation: &Relation, schema: &Name) -> Result<(), SqlError> {
@@ -452,7 +450,6 @@ impl Change<'_> {
         }
         self.check_create(schema)?;
         self.relation_exists(schema, relation.name(), false)?;
-        let (id, catalog) = (relation.id(), self.catalog.clone());
         match relation {
             Relation::Table(table) => {
                 let mut table = self.table(table.id)?;
@@ -462,7 +459,7 @@ impl Change<'_> {
                 let owned = relations.filter_map(|relation| match relation {
                     Relation::Sequence(sequence) => {
                         let (owner, _) = sequence.owner?;
-                        (owner == id).then(|| Arc::clone(sequence))
+                        (owner == relation.id()).then(|| Arc::clone(sequence))
                     }
                     _ => None,
                 });
@@ -483,7 +480,7 @@ impl Change<'_> {
                 self.put_relation(sequence.into())?;
             }
         }
-        self.rename_in_views(id, &catalog, None)
+        Ok(())
     }
 
     fn rename_table_column(
@@ -504,10 +501,6 @@ impl Change<'_> {
             );
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
         }
-        let columns = table
-            .visible_columns()
-            .map(|(_, column)| column.name.clone());
-        let columns: Vec<_> = columns.collect();
         table.columns[position.to_index()].name = new.clone();
         for column in &mut table.columns {
             if let Some(Generation::Stored(text)) = &mut column.generation {
@@ -529,9 +522,7 @@ impl Change<'_> {
                 *text = rename_column(text, old, new)?;
             }
         }
-        let (id, catalog) = (table.id, self.catalog.clone());
-        self.put_relation(table.into())?;
-        self.rename_in_views(id, &catalog, Some(&columns))
+        self.put_relation(table.into())
     }
 
     /// Replaces all rows of a table by new values.

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{ColumnChange, Expr, SequenceOptions, TypeName};
+use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnType, SqlError, SqlState};
-use sqlparser::ast::{DataType, Expr};
 
 use super::alter::unknown_column;
 use super::change::Change;
-use super::column::has_subquery;
+use super::column::{check_column_collation, has_subquery};
 use super::constraint::check_reference_types;
 use super::text::{expression_text, typed_default};
+use super::tuning::check_column_tuning;
 use crate::catalog::{ColumnPosition, ConstraintKind, Generation, Name, ObjectId, Relation, Table};
 use crate::query::{AssignmentTarget, bind_expression};
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::syntax::{ColumnChange, SequenceOptions, parse_expression};
 
 /// Reports whether all stored values of a type are values of another one.
 fn is_wider(old: &ColumnType, new: &ColumnType) -> bool {
@@ -42,8 +43,15 @@ impl Change<'_> {
         let described = format!("column \"{name}\" of relation \"{}\"", old.name);
         let generation = table.columns[index].generation.clone();
         match change {
-            ColumnChange::Ignored => return Ok(()),
-            ColumnChange::Type(data_type, using) => {
+            ColumnChange::Tuning(option) => {
+                return check_column_tuning(&old.columns[index].column_type, option);
+            }
+            ColumnChange::Type {
+                data_type,
+                collation,
+                using,
+            } => {
+                check_column_collation(collation.as_ref(), &self.column_type(data_type)?)?;
                 return self.change_type(old, position, data_type, using.as_ref());
             }
             ColumnChange::Default(default) => {
@@ -157,7 +165,7 @@ impl Change<'_> {
         &mut self,
         old: &Table,
         position: ColumnPosition,
-        data_type: &DataType,
+        data_type: &TypeName,
         using: Option<&Expr>,
     ) -> Result<(), SqlError> {
         let (mut table, index) = (old.clone(), position.to_index());
@@ -285,7 +293,11 @@ impl Change<'_> {
         let mut without = self.catalog.clone();
         let mut changed = table.clone();
         changed.columns[position.to_index()].is_dropped = true;
-        without.put_relation(changed.into())?;
+        let changed = changed.into();
+        for view in self.adapted_views(&changed)? {
+            without.put_relation(view.into())?;
+        }
+        without.put_relation(changed)?;
         let views = self.views_without(&without);
         if let Some(view) = views.first() {
             let message = "cannot alter type of a column used by a view or rule";

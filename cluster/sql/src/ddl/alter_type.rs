@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{AlterType, LabelPosition, ObjectKind};
 use pyralog_types::{
     ColumnType, Datum, ElementType, EnumLabel, EnumType, SqlError, SqlState, Text,
 };
@@ -11,7 +12,6 @@ use super::create::label_error;
 use super::text::quoted_text;
 use crate::catalog::{ObjectName, Table, UserType};
 use crate::expression::Expression;
-use crate::syntax::{AlterType, LabelPosition, ObjectKind};
 use crate::write::bind_rule;
 
 /// Distance between new labels at the end.

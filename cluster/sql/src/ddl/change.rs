@@ -156,7 +156,11 @@ impl<'a> Change<'a> {
             }
         }
         let is_new = self.catalog.relation(relation.id()).is_none();
+        let views = self.adapted_views(&relation)?;
         self.catalog.put_relation(relation.clone())?;
+        for view in views {
+            self.put_relation(view.into())?;
+        }
         if is_new {
             // The sequence of a column belongs to the owner of the table.
             let table = match &relation {

@@ -1,19 +1,19 @@
 //! Columns of new tables, and of `ADD COLUMN`.
 
-use std::sync::Arc;
-
-use pyralog_types::{ColumnType, ElementType, SqlError, SqlState};
-use sqlparser::ast::{DataType, Expr};
+use pyralog_parser::ast::{
+    ColumnSyntax, Expr, ExprKind, GenerationSyntax, SequenceOptions, TypeName,
+};
+use pyralog_types::{ColumnType, SqlError, SqlState};
 
 use super::change::Change;
 use super::name::relation_name;
 use super::text::{default_text, expression_text};
-use crate::catalog::{Column, ColumnPosition, Generation, Name, Table};
-use crate::expression::Expression;
-use crate::position::{Locate as _, type_span};
+use super::tuning::check_column_tuning;
+use crate::catalog::{Column, ColumnPosition, Generation, Name, ObjectName, Table};
+use crate::expression::{Expression, check_collation};
+use crate::position::Locate as _;
 use crate::query::BoundExpression;
-use crate::sql_type::{SqlType, TypeName, parse_type_name};
-use crate::syntax::{ColumnSyntax, GenerationSyntax, SequenceOptions};
+use crate::sql_type::{SqlType, find_type};
 use crate::write::bind_rule;
 
 /// Names of PostgreSQL's system columns, which no other column may have.
@@ -22,8 +22,11 @@ const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "xmin", "cmin", "xmax", "cmax", "
 const COLUMN_COUNT_MAX: usize = 1_600;
 
 /// Returns the type of a serial column.
-fn serial_type(data_type: &DataType) -> Option<ColumnType> {
-    match data_type.to_string().to_lowercase().as_str() {
+fn serial_type(data_type: &TypeName) -> Option<ColumnType> {
+    if data_type.name.schema.is_some() || data_type.is_array || !data_type.modifiers.is_empty() {
+        return None;
+    }
+    match &*data_type.name.name {
         "serial" | "serial4" => Some(ColumnType::Int4),
         "bigserial" | "serial8" => Some(ColumnType::Int8),
         "smallserial" | "serial2" => Some(ColumnType::Int2),
@@ -33,29 +36,9 @@ fn serial_type(data_type: &DataType) -> Option<ColumnType> {
 
 impl Change<'_> {
     /// Finds the type of a column.
-    pub(super) fn column_type(&self, data_type: &DataType) -> Result<ColumnType, SqlError> {
-        let (found, name) = match parse_type_name(&data_type.to_string())? {
-            TypeName::Known(known, modifier) => {
-                (modifier.to_column_type(&known), known.to_string())
-            }
-            TypeName::User(name, is_array) => {
-                let environment = self.environment();
-                let found = environment
-                    .catalog
-                    .find_type(&name, environment.search_path);
-                let found = found.ok_or_else(|| {
-                    let message = format!("type \"{name}\" does not exist");
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(type_span(data_type))
-                })?;
-                let found = ColumnType::Enum(Arc::clone(&found.definition));
-                let found = if is_array {
-                    ElementType::new(found).map(ColumnType::Array)
-                } else {
-                    Some(found)
-                };
-                (found, name.to_string())
-            }
-        };
+    pub(super) fn column_type(&self, data_type: &TypeName) -> Result<ColumnType, SqlError> {
+        let (name, modifier) = find_type(data_type, &self.catalog, self.environment().search_path)?;
+        let found = modifier.to_column_type(&name);
         found.ok_or_else(|| SqlError::unsupported(format!("a column of the type {name}")))
     }
 
@@ -82,6 +65,10 @@ impl Change<'_> {
             Some(column_type) => column_type.clone(),
             None => self.column_type(&syntax.data_type)?,
         };
+        check_column_collation(syntax.collation.as_ref(), &column_type)?;
+        if let Some(option) = &syntax.tuning {
+            check_column_tuning(&column_type, option)?;
+        }
         let mut column = Column::new(name.clone(), column_type);
         column.is_nullable = !syntax.is_not_null && serial.is_none();
         let twice = |kinds: &str| {
@@ -211,7 +198,7 @@ impl Change<'_> {
         }
         // A literal is stored as it was written, without the length or precision of the column.
         let without_modifier = match SqlType::from(&column.column_type).to_column_type() {
-            Some(column_type) if matches!(default, Expr::Value(_)) => Column {
+            Some(column_type) if matches!(default.kind, ExprKind::Literal(_)) => Column {
                 column_type,
                 ..column.clone()
             },
@@ -265,4 +252,20 @@ impl Change<'_> {
 
 pub(super) fn has_subquery(expression: &Expression) -> bool {
     expression.contains(&mut |part| matches!(part, Expression::Subquery(_)))
+}
+
+/// Checks `COLLATE` of a column. All collations have the same order.
+pub(super) fn check_column_collation(
+    collation: Option<&ObjectName>,
+    column_type: &ColumnType,
+) -> Result<(), SqlError> {
+    let Some(name) = collation else { return Ok(()) };
+    match column_type {
+        ColumnType::Text | ColumnType::Varchar(_) | ColumnType::Char(_) => check_collation(name),
+        ColumnType::Array(element) => check_column_collation(collation, element),
+        other => Err(SqlError::new(
+            SqlState::DATATYPE_MISMATCH,
+            format!("collations are not supported by type {other}"),
+        )),
+    }
 }

@@ -1,11 +1,16 @@
 //! Constraints and indexes of tables.
 
+use pyralog_parser::ast::{
+    ConstraintRule, ConstraintSyntax, CreateIndex, ExprKind, IndexColumnSyntax, ReferenceSyntax,
+};
+use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnOrder, SqlError, SqlState};
 
 use super::change::{Change, unknown_relation};
-use super::column::has_subquery;
+use super::column::{check_column_collation, has_subquery};
 use super::name::{constraint_name, index_column_names, relation_name};
 use super::text::{column_names, expression_text};
+use super::tuning::{check_index_method, check_index_tuning, check_operator_class};
 use crate::catalog::{
     ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Index, IndexColumn,
     IndexTerm, Name, ObjectId, Privileges, Relation, RowKey, Table,
@@ -13,9 +18,6 @@ use crate::catalog::{
 use crate::position::Locate as _;
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
 use crate::sql_type::SqlType;
-use crate::syntax::{
-    ConstraintRule, ConstraintSyntax, CreateIndex, ReferenceSyntax, parse_expression,
-};
 use crate::write::find_parent_key;
 
 /// Properties of a new index.
@@ -27,14 +29,6 @@ pub(super) struct NewIndex {
 
 fn definition(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::TABLE_DEFINITION, message)
-}
-
-fn deferral(syntax: &ConstraintSyntax) -> Deferral {
-    match (syntax.is_deferrable, syntax.is_deferred) {
-        (_, Some(true)) => Deferral::InitiallyDeferred,
-        (Some(true), _) => Deferral::InitiallyImmediate,
-        _ => Deferral::NotDeferrable,
-    }
 }
 
 impl Change<'_> {
@@ -67,12 +61,14 @@ impl Change<'_> {
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
             }
         }
+        check_index_tuning(&syntax.tuning)?;
+        key_columns(table, &syntax.included, "INCLUDE")?;
         let id = self.allocate_id()?;
         let (name, kind) = match &syntax.rule {
             ConstraintRule::PrimaryKey(columns) => {
                 let columns = key_columns(table, columns, "primary key")?;
                 let name = self.index_name(table, syntax, &[], "pkey")?;
-                self.primary_key(table, columns, &name, deferral(syntax), has_rows)?
+                self.primary_key(table, columns, &name, syntax.deferral, has_rows)?
             }
             ConstraintRule::Unique {
                 columns,
@@ -131,7 +127,7 @@ impl Change<'_> {
             id,
             name,
             kind,
-            deferral: deferral(syntax),
+            deferral: syntax.deferral,
             is_validated: syntax.is_validated,
         });
         Ok(id)
@@ -329,45 +325,61 @@ impl Change<'_> {
         })
     }
 
+    fn index_column(
+        &self,
+        table: &Table,
+        column: &IndexColumnSyntax,
+    ) -> Result<IndexColumn, SqlError> {
+        let text = expression_text(&column.value, &table.name);
+        let term = if let ExprKind::Column(parts) = &parse_expression(&text)?.kind
+            && let [name] = &parts[..]
+        {
+            let found = table.find_column(name).map(|(position, _)| position);
+            IndexTerm::Column(found.ok_or_else(|| {
+                let message = format!("column \"{name}\" does not exist");
+                SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+            })?)
+        } else {
+            let bound = self.bind_over(table, &text);
+            let bound = bound.map_err(|error| error.at_expression(&column.value))?;
+            let sql_type = bound.sql_type().clone();
+            let column_type = sql_type.to_column_type();
+            let column_type = column_type.ok_or_else(|| {
+                SqlError::unsupported(format!("an index on values of the type {sql_type}"))
+            })?;
+            check_immutable(bound, "index expression")?;
+            IndexTerm::Expression(text, column_type)
+        };
+        let column_type = match &term {
+            IndexTerm::Column(position) => &table.columns[position.to_index()].column_type,
+            IndexTerm::Expression(_, column_type) => column_type,
+        };
+        check_column_collation(column.collation.as_ref(), column_type)?;
+        if let Some(class) = &column.operator_class {
+            check_operator_class(class, column_type)?;
+        }
+        let is_descending = column.is_descending.unwrap_or(false);
+        let order = ColumnOrder {
+            is_descending,
+            has_nulls_first: column.has_nulls_first.unwrap_or(is_descending),
+        };
+        Ok(IndexColumn { term, order })
+    }
+
     /// Adds the index of `CREATE INDEX` to a table.
     pub(super) fn add_index(
         &mut self,
         table: &mut Table,
         syntax: &CreateIndex,
     ) -> Result<ObjectId, SqlError> {
-        let mut columns = Vec::new();
-        for column in &syntax.columns {
-            let text = expression_text(&column.value, &table.name);
-            let plain = match parse_expression(&text)? {
-                sqlparser::ast::Expr::Identifier(name) => Some(crate::syntax::to_name(&name)?),
-                _ => None,
-            };
-            let term = if let Some(name) = plain {
-                let found = table.find_column(&name).map(|(position, _)| position);
-                IndexTerm::Column(found.ok_or_else(|| {
-                    let message = format!("column \"{name}\" does not exist");
-                    SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-                })?)
-            } else {
-                let bound = self.bind_over(table, &text);
-                let bound = bound.map_err(|error| error.at_expression(&column.value))?;
-                let sql_type = bound.sql_type().clone();
-                let column_type = sql_type.to_column_type();
-                let column_type = column_type.ok_or_else(|| {
-                    SqlError::unsupported(format!("an index on values of the type {sql_type}"))
-                })?;
-                check_immutable(bound, "index expression")?;
-                IndexTerm::Expression(text, column_type)
-            };
-            let is_descending = column.is_descending;
-            columns.push(IndexColumn {
-                term,
-                order: ColumnOrder {
-                    is_descending,
-                    has_nulls_first: column.has_nulls_first.unwrap_or(is_descending),
-                },
-            });
-        }
+        check_index_method(syntax)?;
+        check_index_tuning(&syntax.tuning)?;
+        key_columns(table, &syntax.included, "INCLUDE")?;
+        let columns = syntax
+            .columns
+            .iter()
+            .map(|column| self.index_column(table, column));
+        let columns = columns.collect::<Result<Vec<_>, _>>()?;
         let predicate = match &syntax.predicate {
             None => None,
             Some(predicate) => {

@@ -2,21 +2,24 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{
+    ConstraintRule, ConstraintSyntax, CreateIndex, CreateTable, CreateTableAs, CreateView,
+    GenerationSyntax, LikeClause, LikePart, RoleSpec, SequenceOptions, TableItem,
+};
+use pyralog_parser::parse_expression;
 use pyralog_types::{EnumError, EnumType, SqlError, SqlState, Text};
 
 use super::change::{Change, unknown_relation};
 use super::name::index_column_names;
-use super::view::{expand_wildcards, name_schemas};
+use super::text::column_expression;
+use super::tuning::check_table_tuning;
+use super::view::stored_query;
 use crate::catalog::{
     Column, ColumnPosition, Generation, Index, IndexTerm, Name, ObjectId, ObjectName, Privileges,
     Relation, SearchPath, SqlSchema, Table, UserType, View,
 };
 use crate::privilege::forbidden;
-use crate::query::{Run, prepare_query, prepare_view, query_text};
-use crate::syntax::{
-    ConstraintRule, CreateIndex, CreateTable, CreateTableAs, CreateView, GenerationSyntax,
-    LikeClause, RoleSpec, SequenceOptions, TableItem, parse_expression,
-};
+use crate::query::{Run, prepare_query, prepare_view};
 use crate::write::{OnCommit, TableRules, Writer};
 
 impl Change<'_> {
@@ -40,7 +43,7 @@ impl Change<'_> {
 
     pub(super) fn create_schema(
         &mut self,
-        name: &Name,
+        name: Option<&Name>,
         is_optional: bool,
         owner: Option<&RoleSpec>,
     ) -> Result<(), SqlError> {
@@ -53,6 +56,10 @@ impl Change<'_> {
             let name = self.catalog.role_name(owner);
             return Err(forbidden(format!("must be member of role \"{name}\"")));
         }
+        let name = name
+            .or_else(|| self.catalog.role(owner).map(|role| &role.name))
+            .cloned();
+        let name = &name.ok_or_else(|| forbidden("the current role no longer exists"))?;
         check_schema_name(name)?;
         if is_optional && self.catalog.find_schema(name).is_some() {
             self.notice(format!("schema \"{name}\" already exists, skipping"));
@@ -92,6 +99,7 @@ impl Change<'_> {
             }
         }
         check_names(&table)?;
+        check_table_tuning(&table, &syntax.tuning)?;
         if table.columns.is_empty() {
             return Err(SqlError::unsupported("a table without columns"));
         }
@@ -132,7 +140,9 @@ impl Change<'_> {
             let message = "ON COMMIT can only be used on temporary tables";
             return Err(SqlError::new(SqlState::TABLE_DEFINITION, message));
         }
-        self.writes.set_on_commit(table, action);
+        if action != OnCommit::PreserveRows {
+            self.writes.set_on_commit(table, action);
+        }
         Ok(())
     }
 
@@ -157,14 +167,16 @@ impl Change<'_> {
             }
             let mut copy = Column::new(column.name.clone(), column.column_type.clone());
             copy.is_nullable = column.is_nullable;
-            if like.includes("defaults") {
+            if like.parts.contains(&LikePart::Defaults) {
                 copy.default = self.copy_default(column, &source, table.schema)?;
             }
             match &column.generation {
-                Some(Generation::Stored(_)) if like.includes("generated") => {
+                Some(Generation::Stored(_)) if like.parts.contains(&LikePart::Generated) => {
                     copy.generation.clone_from(&column.generation);
                 }
-                Some(Generation::Identity { is_always, .. }) if like.includes("identity") => {
+                Some(Generation::Identity { is_always, .. })
+                    if like.parts.contains(&LikePart::Identity) =>
+                {
                     let position = u16::try_from(table.columns.len()).unwrap_or(u16::MAX);
                     let position = ColumnPosition::new(position);
                     let options = SequenceOptions::default();
@@ -193,17 +205,19 @@ impl Change<'_> {
         };
         for constraint in &source.constraints {
             let (rule, name) = match &constraint.kind {
-                crate::catalog::ConstraintKind::Check(text) if like.includes("constraints") => {
+                crate::catalog::ConstraintKind::Check(text)
+                    if like.parts.contains(&LikePart::Constraints) =>
+                {
                     let rule = ConstraintRule::Check(Box::new(parse_expression(text)?));
                     (rule, Some(constraint.name.clone()))
                 }
                 crate::catalog::ConstraintKind::PrimaryKey { columns, .. }
-                    if like.includes("indexes") =>
+                    if like.parts.contains(&LikePart::Indexes) =>
                 {
                     (ConstraintRule::PrimaryKey(names(columns)), None)
                 }
                 crate::catalog::ConstraintKind::Unique { columns, .. }
-                    if like.includes("indexes") =>
+                    if like.parts.contains(&LikePart::Indexes) =>
                 {
                     let columns = names(columns);
                     let has_distinct_nulls = true;
@@ -215,16 +229,21 @@ impl Change<'_> {
                 }
                 _ => continue,
             };
-            let syntax = crate::syntax::ConstraintSyntax {
+            let syntax = ConstraintSyntax {
                 name,
                 rule,
-                is_deferrable: None,
-                is_deferred: None,
+                deferral: constraint.deferral,
+                included: Vec::new(),
+                tuning: Vec::new(),
                 is_validated: true,
             };
             self.add_constraint(table, &syntax, false)?;
         }
-        for index in source.indexes.iter().filter(|_| like.includes("indexes")) {
+        for index in source
+            .indexes
+            .iter()
+            .filter(|_| like.parts.contains(&LikePart::Indexes))
+        {
             let is_constraint = source.constraints.iter().any(|constraint| {
                 matches!(&constraint.kind,
                     crate::catalog::ConstraintKind::PrimaryKey { index: Some(id), .. }
@@ -250,9 +269,7 @@ impl Change<'_> {
                 let name = &source.columns[position.to_index()].name;
                 let found = table.find_column(name).map(|(position, _)| position);
                 *position = found.expect("LIKE copied all columns");
-                values.push(sqlparser::ast::Expr::Identifier(
-                    sqlparser::ast::Ident::with_quote('"', &**name),
-                ));
+                values.push(column_expression(name));
             } else if let IndexTerm::Expression(text, _) = &column.term {
                 values.push(parse_expression(text)?);
             }
@@ -305,6 +322,7 @@ impl Change<'_> {
             table.columns.push(Column::new(name, column_type));
         }
         check_names(&table)?;
+        check_table_tuning(&table, &syntax.tuning)?;
         let rows = if syntax.has_data {
             let storage = writes.over(environment.storage);
             let environment = crate::Environment {
@@ -364,6 +382,12 @@ impl Change<'_> {
     }
 
     pub(super) fn create_view(&mut self, syntax: &CreateView) -> Result<(), SqlError> {
+        if let Some(option) = syntax.options.first() {
+            return Err(SqlError::unsupported(format!(
+                "the view option \"{}\"",
+                option.name
+            )));
+        }
         let mut schema = self.target_schema(&syntax.name)?;
         let mut prepared = prepare_query(&syntax.query, &[], &self.parts().0)?;
         if !schema.is_temporary() && prepared.reads_temporary_relations() {
@@ -398,8 +422,7 @@ impl Change<'_> {
         let temporary = schema.is_temporary().then(Name::temporary);
         let path = environment.search_path.schemas().iter().cloned();
         let search_path = SearchPath::new(temporary.into_iter().chain(path).collect());
-        let query = expand_wildcards(&syntax.query, &environment)?;
-        let query = name_schemas(query, &environment);
+        let query = stored_query(&syntax.query, &environment)?;
         if syntax.columns.len() > prepared.columns().len() {
             let message = "CREATE VIEW specifies more column names than columns";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
@@ -448,7 +471,7 @@ impl Change<'_> {
             schema,
             name: syntax.name.name.clone(),
             columns,
-            query: query_text(&query),
+            query,
             search_path,
         };
         self.put_relation(view.into())

@@ -1,25 +1,24 @@
 //! Facts that follow from the texts of definitions, for the system catalogue.
 
-use std::ops::ControlFlow;
-
-use sqlparser::ast::{Expr, Ident, ObjectName as AstName, Visit, Visitor};
+use pyralog_parser::ast::{Expr, ExprKind, FromItem, FromSource, Literal};
+use pyralog_parser::visit::{Visit, walk_from_item};
+use pyralog_parser::{parse_expression, parse_query};
 
 use super::{name, text};
 use crate::catalog::{
-    Catalog, ColumnPosition, IndexColumn, IndexTerm, ObjectId, ObjectName, SearchPath, Table, View,
+    Catalog, ColumnPosition, IndexColumn, IndexTerm, ObjectId, SearchPath, Table, View,
 };
-use crate::syntax::{parse_expression, parse_query, to_name};
 
 /// Returns the names that the columns of an index have.
 pub fn index_column_names(table: &Table, columns: &[IndexColumn]) -> Vec<String> {
     let terms = columns.iter().map(|column| match &column.term {
         IndexTerm::Column(position) => {
             let name = &table.columns[position.to_index()].name;
-            Some(Expr::Identifier(Ident::with_quote('"', &**name)))
+            Some(text::column_expression(name))
         }
         IndexTerm::Expression(text, _) => parse_expression(text).ok(),
     });
-    let unknown = || Expr::Identifier(Ident::new("expr"));
+    let unknown = || Expr::from(ExprKind::Literal(Literal::Null));
     let terms: Vec<_> = terms.map(|term| term.unwrap_or_else(unknown)).collect();
     name::index_column_names(&terms.iter().collect::<Vec<_>>())
 }
@@ -41,18 +40,15 @@ struct Relations<'a> {
     found: Vec<ObjectId>,
 }
 
-impl Visitor for Relations<'_> {
-    type Break = ();
-
-    fn pre_visit_relation(&mut self, name: &AstName) -> ControlFlow<()> {
-        let mut parts = name.0.iter().rev().filter_map(|part| part.as_ident());
-        let own = parts.next().and_then(|name| to_name(name).ok());
-        let schema = parts.next().and_then(|schema| to_name(schema).ok());
-        let name = own.map(|name| ObjectName { schema, name });
-        let found = name.and_then(|name| self.catalog.find_relation_id(&name, self.search_path));
-        self.found
-            .extend(found.filter(|found| !self.found.contains(found)));
-        ControlFlow::Continue(())
+impl Visit for Relations<'_> {
+    fn visit_from_item(&mut self, item: &FromItem) {
+        if let FromSource::Relation { name, .. } = &item.source
+            && let Some(id) = self.catalog.find_relation_id(name, self.search_path)
+            && !self.found.contains(&id)
+        {
+            self.found.push(id);
+        }
+        walk_from_item(self, item);
     }
 }
 
@@ -64,7 +60,7 @@ pub fn view_relations(view: &View, catalog: &Catalog) -> Vec<ObjectId> {
         found: Vec::new(),
     };
     if let Ok(query) = parse_query(&view.query) {
-        let _ = Visit::visit(&query, &mut relations);
+        relations.visit_query(&query);
     }
     relations.found
 }

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Drop, ObjectKind};
+use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
 
 use super::change::Change;
@@ -15,7 +17,6 @@ use crate::catalog::{
     ObjectName, Relation, RowKey, Table, View,
 };
 use crate::sql_type::SqlType;
-use crate::syntax::{Drop, ObjectKind, parse_expression};
 use crate::write::find_parent_key;
 
 /// Objects that were removed because they depend on others.
@@ -73,6 +74,13 @@ impl Dependents {
         change.notices.push(notice.with_detail(detail));
         Ok(())
     }
+}
+
+fn is_undefined(error: &SqlError) -> bool {
+    matches!(
+        error.state(),
+        SqlState::UNDEFINED_OBJECT | SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_SCHEMA
+    )
 }
 
 fn uses_column(text: &str, column: &Name) -> bool {
@@ -155,7 +163,7 @@ impl Change<'_> {
                     self.check_droppable(target.0)?;
                     targets.push(target);
                 }
-                Err(error) if drop.is_optional && error.state() != SqlState::WRONG_OBJECT_TYPE => {
+                Err(error) if drop.is_optional && is_undefined(&error) => {
                     self.notice(format!("{}, skipping", error.message()));
                 }
                 Err(error) => return Err(error),
@@ -208,6 +216,9 @@ impl Change<'_> {
                 let schema = self.find_schema(&name.name)?;
                 Ok((schema.id, format!("schema {}", schema.name)))
             }
+            ObjectKind::Extension if *name.name == *"plpgsql" => Err(SqlError::unsupported(
+                "a change of the extension \"plpgsql\"",
+            )),
             ObjectKind::Extension => Err(unknown(SqlState::UNDEFINED_OBJECT)),
             ObjectKind::Type => {
                 let found = self.catalog.find_type(name, environment.search_path);

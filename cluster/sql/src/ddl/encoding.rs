@@ -21,7 +21,7 @@ use crate::catalog::{
     Index, IndexColumn, IndexTerm, Name, ObjectId, ReferentialAction, Relation, RowKey, SearchPath,
     Sequence, SqlSchema, Table, UserType, View,
 };
-use crate::sql_type::{SqlType, TypeName, parse_type_name};
+use crate::sql_type::{NamedType, SqlType, parse_type_name};
 
 /// Definition of an object.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -225,8 +225,8 @@ fn store_type(column_type: &ColumnType, catalog: &Catalog) -> StoredType {
 fn load_type(stored: &StoredType, catalog: &Catalog) -> Result<ColumnType, SqlError> {
     match stored {
         StoredType::BuiltIn(name) => match parse_type_name(name)? {
-            TypeName::Known(known, modifier) => modifier.to_column_type(&known),
-            TypeName::User(..) => None,
+            NamedType::Known(known, modifier) => modifier.to_column_type(&known),
+            NamedType::User(..) => None,
         }
         .ok_or_else(corrupt),
         StoredType::Enum { id, is_array } => {

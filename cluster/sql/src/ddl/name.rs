@@ -1,9 +1,9 @@
 //! Names that PostgreSQL chooses for constraints, indexes and sequences. Programs rely on them.
 
-use sqlparser::ast::Expr;
+use pyralog_parser::ast::Expr;
 
 use crate::catalog::{Catalog, Name, ObjectId, Relation};
-use crate::expression::bind::identifier;
+use crate::query::output_name;
 
 /// Maximum length of a name.
 const NAME_BYTES_MAX: usize = 63;
@@ -84,7 +84,9 @@ fn has_constraint(catalog: &Catalog, schema: ObjectId, name: &str) -> bool {
 pub(super) fn index_column_names(columns: &[&Expr]) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for column in columns {
-        let name = expression_name(column).unwrap_or_else(|| "expr".to_owned());
+        let name = Some(output_name(column))
+            .filter(|name| name != "?column?")
+            .unwrap_or_else(|| "expr".to_owned());
         let candidates = (0..).map(|pass| match pass {
             0 => name.clone(),
             pass => format!("{name}{pass}"),
@@ -94,19 +96,6 @@ pub(super) fn index_column_names(columns: &[&Expr]) -> Vec<String> {
         names.extend(free);
     }
     names
-}
-
-fn expression_name(expr: &Expr) -> Option<String> {
-    match expr {
-        Expr::Identifier(name) => Some(identifier(name)),
-        Expr::Nested(inner) | Expr::Cast { expr: inner, .. } => expression_name(inner),
-        Expr::Function(function) => {
-            let name = function.name.0.last().and_then(|part| part.as_ident());
-            name.map(identifier)
-        }
-        Expr::Collate { expr, .. } => expression_name(expr),
-        _ => None,
-    }
 }
 
 #[cfg(test)]

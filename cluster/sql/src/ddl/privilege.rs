@@ -1,5 +1,6 @@
 //! `GRANT` and `REVOKE` of privileges, and owners of objects.
 
+use pyralog_parser::ast::{GrantTarget, ObjectKind, PrivilegeList, RoleSpec};
 use pyralog_types::{SqlError, SqlState};
 
 use super::change::{Change, unknown_relation};
@@ -8,7 +9,6 @@ use crate::catalog::{
     Access, Catalog, Grant, ObjectClass, ObjectId, ObjectName, Privileges, Relation, Rights,
 };
 use crate::privilege::{denied, forbidden};
-use crate::syntax::{GrantTarget, ObjectKind, PrivilegeList, RoleSpec};
 
 /// Kind and options of a statement about privileges.
 #[derive(Clone, Copy, Debug)]
@@ -251,10 +251,15 @@ impl Change<'_> {
             _ => class.privileges(),
         };
         let mut wanted = Privileges::NONE;
-        for (name, privilege) in list {
-            if !possible.has(*privilege) {
+        for name in list {
+            let privilege = Privileges::from_name(name).ok_or_else(|| {
+                let message = format!("unrecognized privilege type \"{name}\"");
+                SqlError::new(SqlState::SYNTAX_ERROR, message)
+            })?;
+            let name = name.to_uppercase();
+            if !possible.has(privilege) {
                 let kind = match class {
-                    ObjectClass::Relation if *privilege == Privileges::USAGE => "table",
+                    ObjectClass::Relation if privilege == Privileges::USAGE => "table",
                     ObjectClass::Sequence if !is_table => "sequence",
                     ObjectClass::Relation | ObjectClass::Sequence => "relation",
                     ObjectClass::Schema => "schema",
@@ -264,7 +269,7 @@ impl Change<'_> {
                 let message = format!("invalid privilege type {name} for {kind}");
                 return Err(SqlError::new(SqlState::INVALID_GRANT, message));
             }
-            wanted |= *privilege;
+            wanted |= privilege;
         }
         if !class.privileges().has(wanted) {
             let name = self.object_name(object);

@@ -1,5 +1,6 @@
 //! `CREATE ROLE`, `ALTER ROLE`, `DROP ROLE`, and members of roles.
 
+use pyralog_parser::ast::{RoleChange, RoleOption, RoleSpec, RoleStatement};
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::change::Change;
@@ -7,35 +8,16 @@ use super::privilege::GrantMode;
 use crate::catalog::{Membership, Name, ObjectId, PasswordVerifier, Role, RoleAttribute};
 use crate::privilege::forbidden;
 use crate::sql_type::SqlType;
-use crate::syntax::{RoleChange, RoleOption, RoleSpec, RoleStatement, reserved};
+
+/// Returns the error for a name that no role can have.
+fn reserved(name: &str) -> SqlError {
+    let message = format!("role name \"{name}\" is reserved");
+    SqlError::new(SqlState::RESERVED_NAME, message)
+}
 
 fn unknown_role(name: &str) -> SqlError {
     let message = format!("role \"{name}\" does not exist");
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-}
-
-impl RoleStatement {
-    /// Returns the tag.
-    pub(super) fn tag(&self) -> &'static str {
-        match self {
-            Self::Create { .. } => "CREATE ROLE",
-            Self::Alter(..) => "ALTER ROLE",
-            Self::Drop { .. } => "DROP ROLE",
-            Self::Membership { is_grant: true, .. } => "GRANT ROLE",
-            Self::Membership { .. } => "REVOKE ROLE",
-            Self::Privileges { is_grant: true, .. } => "GRANT",
-            Self::Privileges { .. } => "REVOKE",
-            Self::ReassignOwned(..) => "REASSIGN OWNED",
-            Self::DropOwned(..) => "DROP OWNED",
-            Self::ChangeOwner(target, _) => match target {
-                crate::syntax::GrantTarget::Database(_) => "ALTER DATABASE",
-                crate::syntax::GrantTarget::Objects(crate::syntax::ObjectKind::Type, _) => {
-                    "ALTER TYPE"
-                }
-                _ => "ALTER SCHEMA",
-            },
-        }
-    }
 }
 
 impl Change<'_> {
@@ -50,6 +32,7 @@ impl Change<'_> {
                 members,
                 is_admin,
                 grantor,
+                ..
             } => {
                 let grantor = self.find_grantor(grantor.as_ref())?;
                 if grantor != self.role() && !self.is_superuser() {
@@ -224,7 +207,7 @@ impl Change<'_> {
                         _ => None,
                     };
                 }
-                RoleOption::MemberOf(_) | RoleOption::Members(..) | RoleOption::Ignored => {}
+                RoleOption::MemberOf(_) | RoleOption::Members(..) => {}
             }
         }
         Ok(())

@@ -1,10 +1,10 @@
 //! Sequences: `CREATE SEQUENCE`, `ALTER SEQUENCE`, and those of serial and identity columns.
 
+use pyralog_parser::ast::{AlterSequence, Choice, SequenceOptions};
 use pyralog_types::{ColumnType, SqlError, SqlState};
 
 use super::change::{Change, unknown_relation};
 use crate::catalog::{ColumnPosition, Name, ObjectId, ObjectName, Relation, Sequence};
-use crate::syntax::{AlterSequence, Choice, SequenceOptions};
 
 /// Returns the smallest and largest number of a type.
 fn range(data_type: &ColumnType) -> (i64, i64) {

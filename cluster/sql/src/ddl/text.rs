@@ -1,135 +1,70 @@
 //! Text of expressions in the catalogue, close to what PostgreSQL shows.
 
 use std::borrow::Cow;
-use std::ops::ControlFlow;
 
+use pyralog_parser::ast::{Expr, ExprKind, Literal};
+use pyralog_parser::parse_expression;
+use pyralog_parser::visit::{VisitMut, walk_expr_mut};
 use pyralog_types::{ColumnType, Datum, SqlError};
-use sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, UnaryOperator,
-    Value, visit_expressions_mut,
-};
 
 use crate::catalog::{Catalog, Column, Name, SearchPath};
 use crate::expression::Expression;
-use crate::expression::bind::identifier;
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::syntax::parse_expression;
 
-/// Returns the text of an expression over the columns of a table. Names are in lower case, and do not
-/// name the table.
-pub(super) fn expression_text(expr: &Expr, table: &str) -> String {
-    let mut expr = without_parentheses(expr.clone());
-    let _ = visit_expressions_mut(&mut expr, |part| {
-        match part {
-            Expr::CompoundIdentifier(parts) if identifier(&parts[0]) == table => {
-                if let [_, column] = parts.as_slice() {
-                    *part = Expr::Identifier(plain(column));
-                }
-            }
-            Expr::Identifier(name) => *name = plain(name),
-            Expr::Function(function) => {
-                let is_call = !matches!(function.args, FunctionArguments::None);
-                for name in &mut function.name.0 {
-                    if let ObjectNamePart::Identifier(name) = name
-                        && is_call
-                    {
-                        *name = plain(name);
-                    }
-                }
-            }
-            _ => {}
+/// Visitor that calls a function for each reference to a column, with the parts of its name.
+struct ColumnVisitor<F>(F);
+
+impl<F: FnMut(&mut Vec<Name>)> VisitMut for ColumnVisitor<F> {
+    fn visit_expr(&mut self, expr: &mut Expr) {
+        if let ExprKind::Column(parts) = &mut expr.kind {
+            (self.0)(parts);
         }
-        ControlFlow::<()>::Continue(())
+        walk_expr_mut(self, expr);
+    }
+}
+
+fn for_each_column(expr: &mut Expr, visit: impl FnMut(&mut Vec<Name>)) {
+    ColumnVisitor(visit).visit_expr(expr);
+}
+
+pub(super) fn column_expression(name: &Name) -> Expr {
+    ExprKind::Column(vec![name.clone()]).into()
+}
+
+/// Returns the text of an expression over the columns of a table, without the name of the table.
+pub(super) fn expression_text(expr: &Expr, table: &str) -> String {
+    let mut expr = expr.clone();
+    for_each_column(&mut expr, |parts| {
+        if parts.len() == 2 && *parts[0] == *table {
+            parts.remove(0);
+        }
     });
     expr.to_string()
-}
-
-fn without_parentheses(mut expr: Expr) -> Expr {
-    while let Expr::Nested(inner) = expr {
-        expr = *inner;
-    }
-    expr
-}
-
-/// Returns an identifier with the same meaning, without quotes if it needs none.
-fn plain(name: &Ident) -> Ident {
-    let text = identifier(name);
-    if crate::expression::quote_identifier(&text) == text {
-        Ident::new(text)
-    } else {
-        Ident::with_quote('"', text)
-    }
 }
 
 /// Returns the text of a default; `None` for NULL, which needs none. `bound` is the expression after
 /// its conversion to the type of the column.
 pub(super) fn default_text(expr: &Expr, column: &Column, bound: &Expression) -> Option<String> {
-    let expr = without_parentheses(expr.clone());
-    match (&expr, bound) {
-        (_, Expression::Constant(Datum::Null)) => None,
+    Some(match (&expr.kind, bound) {
+        (_, Expression::Constant(Datum::Null)) => return None,
         // The column has the type, whose name and schema may change.
-        (Expr::Value(_) | Expr::Cast { .. }, Expression::Constant(datum))
+        (ExprKind::Literal(_) | ExprKind::Cast(..), Expression::Constant(datum))
             if is_enum(&column.column_type) =>
         {
-            Some(quoted_text(datum))
+            quoted_text(datum)
         }
-        (Expr::Value(value), Expression::Constant(datum)) => match &value.value {
-            Value::Number(digits, _) => Some(digits.clone()),
-            Value::Boolean(value) => Some(value.to_string()),
-            _ => Some(constant_text(datum, &SqlType::from(&column.column_type))),
-        },
-        (
-            Expr::UnaryOp {
-                op: UnaryOperator::Minus,
-                expr: operand,
-            },
-            Expression::Constant(_),
-        ) => match &**operand {
-            Expr::Value(value) => match &value.value {
-                Value::Number(digits, _) => {
-                    let is_integer = digits.parse::<i32>().is_ok();
-                    let type_name = match digits.parse::<i64>() {
-                        _ if is_integer => "integer",
-                        Ok(_) => "bigint",
-                        Err(_) => "numeric",
-                    };
-                    Some(format!("'-{digits}'::{type_name}"))
-                }
-                _ => Some(expression_text(&expr, "")),
-            },
-            _ => Some(expression_text(&expr, "")),
-        },
-        (
-            Expr::Cast {
-                expr: literal,
-                data_type,
-                ..
-            },
-            _,
-        ) if matches!(&**literal, Expr::Value(_)) => {
-            let name = data_type.to_string().to_lowercase();
-            let known = crate::sql_type::parse_type_name(&name);
-            let name = match known {
-                Ok(crate::sql_type::TypeName::Known(known, _)) => known.to_string(),
-                _ => data_type.to_string(),
-            };
-            Some(format!("{literal}::{name}"))
+        (ExprKind::Literal(Literal::String(_)), Expression::Constant(datum)) => {
+            constant_text(datum, &SqlType::from(&column.column_type))
         }
-        (Expr::Function(function), _) => {
-            let mut function = function.clone();
-            let name = function.name.to_string().to_lowercase();
-            if matches!(name.as_str(), "nextval" | "pg_catalog.nextval")
-                && let FunctionArguments::List(list) = &mut function.args
-                && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))] =
-                    list.args.as_mut_slice()
-                && matches!(argument, Expr::Value(_))
-            {
-                return Some(format!("nextval({argument}::regclass)"));
+        (ExprKind::Function(call), _) if *call.name.name == *"nextval" => match &call.arguments[..]
+        {
+            [argument] if matches!(argument.value.kind, ExprKind::Literal(_)) => {
+                format!("nextval({}::regclass)", argument.value)
             }
-            Some(expression_text(&expr, ""))
-        }
-        _ => Some(expression_text(&expr, "")),
-    }
+            _ => expr.to_string(),
+        },
+        _ => expr.to_string(),
+    })
 }
 
 fn is_enum(column_type: &ColumnType) -> bool {
@@ -175,13 +110,12 @@ fn constant_text(datum: &Datum, sql_type: &SqlType) -> String {
 /// Returns a text in which a column has another name.
 pub(super) fn rename_column(text: &str, old: &Name, new: &Name) -> Result<String, SqlError> {
     let mut expr = parse_expression(text)?;
-    let _ = visit_expressions_mut(&mut expr, |part| {
-        if let Expr::Identifier(name) = part
-            && identifier(name) == **old
+    for_each_column(&mut expr, |parts| {
+        if let [name] = &mut parts[..]
+            && name == old
         {
-            *name = plain(&Ident::with_quote('"', &**new));
+            *name = new.clone();
         }
-        ControlFlow::<()>::Continue(())
     });
     Ok(expr.to_string())
 }
@@ -189,18 +123,12 @@ pub(super) fn rename_column(text: &str, old: &Name, new: &Name) -> Result<String
 /// Returns the names of the columns in an expression, each once.
 pub(super) fn column_names(expr: &Expr) -> Vec<String> {
     let (mut expr, mut names) = (expr.clone(), Vec::new());
-    let _ = visit_expressions_mut(&mut expr, |part| {
-        let name = match part {
-            Expr::Identifier(name) => Some(identifier(name)),
-            Expr::CompoundIdentifier(parts) => parts.last().map(identifier),
-            _ => None,
-        };
-        if let Some(name) = name
+    for_each_column(&mut expr, |parts| {
+        if let Some(name) = parts.last().map(Name::to_string)
             && !names.contains(&name)
         {
             names.push(name);
         }
-        ControlFlow::<()>::Continue(())
     });
     names
 }

@@ -1,369 +1,204 @@
-//! Queries of views: they keep their columns and relations when others are added or renamed.
+//! Queries of views: they keep their meaning when relations and columns change.
+//!
+//! A view stores text in which all names are [resolved](resolve_names). When one of its relations changes
+//! later, an alias keeps the names that the text uses, and hides new columns that could take their place.
 
-use std::ops::ControlFlow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Alias, Expr, ExprKind, FromItem, FromSource, JoinCondition, Query};
+use pyralog_parser::visit::{self, Visit, VisitMut};
+use pyralog_parser::{parse_query, quote_identifier};
 use pyralog_types::SqlError;
-use sqlparser::ast::{
-    Expr, GroupByExpr, Ident, JoinConstraint, JoinOperator, ObjectName as AstName, Query, Select,
-    SelectItem, SelectItemQualifiedWildcardKind, SetExpr, Table as AstTable, TableAlias,
-    TableAliasColumnDef, TableFactor, Visit, VisitMut, Visitor, VisitorMut,
-    WildcardAdditionalOptions,
-};
 
 use super::change::Change;
-use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Relation, SearchPath, View};
-use crate::expression::bind::identifier;
+use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Relation, View};
 use crate::expression::parse_object_name;
-use crate::query::{history_table_mut, prepare_query, prepare_view, query_text};
+use crate::query::{history_table_mut, prepare_view, resolve_names};
 use crate::session::Environment;
-use crate::syntax::{parse_query, to_name};
 
-fn quoted(name: &str) -> Ident {
-    Ident::with_quote('"', name)
-}
-
-/// Returns a query in which `*` is replaced by the current columns.
-pub(super) fn expand_wildcards(
+/// Returns the text that a view stores for its query.
+pub(super) fn stored_query(
     query: &Query,
     environment: &Environment<'_>,
-) -> Result<Query, SqlError> {
-    let mut expanded = query.clone();
-    let empty = SetExpr::Table(Box::new(AstTable {
-        table_name: None,
-        schema_name: None,
-    }));
-    let mut body = std::mem::replace(&mut *expanded.body, empty);
-    expand_body(&mut body, &expanded, environment)?;
-    *expanded.body = body;
-    Ok(expanded)
-}
-
-/// Returns a query in which the names of relations have their schemas. Otherwise, a later relation in
-/// another schema of the search path could take the place of one of them.
-pub(super) fn name_schemas(mut query: Query, environment: &Environment<'_>) -> Query {
-    let mut ctes = CteNames(Vec::new());
-    let _ = Visit::visit(&query, &mut ctes);
-    let mut names = SchemaNames {
-        environment,
-        ctes: ctes.0,
-    };
-    let _ = VisitMut::visit(&mut query, &mut names);
-    query
-}
-
-/// Collects the names of all `WITH` queries.
-struct CteNames(Vec<String>);
-
-impl Visitor for CteNames {
-    type Break = ();
-
-    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        let ctes = query.with.iter().flat_map(|with| &with.cte_tables);
-        self.0.extend(ctes.map(|cte| identifier(&cte.alias.name)));
-        ControlFlow::Continue(())
-    }
-}
-
-/// Adds schemas to the names of relations, except those that a `WITH` query may have.
-struct SchemaNames<'a> {
-    environment: &'a Environment<'a>,
-    ctes: Vec<String>,
-}
-
-impl SchemaNames<'_> {
-    fn full_name(&self, name: Name) -> Option<AstName> {
-        let Environment {
-            catalog,
-            search_path,
-            ..
-        } = self.environment;
-        let found = ObjectName { schema: None, name };
-        let found = catalog.find_relation(&found, search_path)?;
-        let schema = catalog.schema(found.schema())?;
-        let parts = vec![quoted(&schema.name), quoted(found.name())];
-        Some(AstName::from(parts))
-    }
-}
-
-impl VisitorMut for SchemaNames<'_> {
-    type Break = ();
-
-    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
-        if let Some(table) = history_table_mut(factor)
-            && let Some(ObjectName { schema: None, name }) = parse_object_name(table)
-            && let Some(full) = self.full_name(name)
-        {
-            *table = full.to_string();
-        }
-        if let TableFactor::Table {
-            name, args: None, ..
-        } = factor
-            && let [part] = name.0.as_slice()
-            && let Some(own) = part.as_ident()
-            && !self.ctes.contains(&identifier(own))
-            && let Ok(own) = to_name(own)
-            && let Some(full) = self.full_name(own)
-        {
-            *name = full;
-        }
-        ControlFlow::Continue(())
-    }
-}
-
-/// Replaces `*` in each `SELECT`. `outer` has the `WITH` queries that it can use.
-fn expand_body(
-    body: &mut SetExpr,
-    outer: &Query,
-    environment: &Environment<'_>,
-) -> Result<(), SqlError> {
-    match body {
-        SetExpr::Select(select) => expand_select(select, outer, environment),
-        SetExpr::SetOperation { left, right, .. } => {
-            expand_body(left, outer, environment)?;
-            expand_body(right, outer, environment)
-        }
-        SetExpr::Query(query) => {
-            let mut inner = outer.clone();
-            match (&mut inner.with, &query.with) {
-                (Some(outer), Some(own)) => outer.cte_tables.extend(own.cte_tables.clone()),
-                (with @ None, Some(own)) => *with = Some(own.clone()),
-                (_, None) => {}
-            }
-            expand_body(&mut query.body, &inner, environment)
-        }
-        _ => Ok(()),
-    }
-}
-
-fn expand_select(
-    select: &mut Select,
-    outer: &Query,
-    environment: &Environment<'_>,
-) -> Result<(), SqlError> {
-    let is_wildcard = |item: &SelectItem| {
-        matches!(
-            item,
-            SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..)
-        )
-    };
-    if !select.projection.iter().any(is_wildcard) {
-        return Ok(());
-    }
-    let mut query = outer.clone();
-    *query.body = SetExpr::Select(Box::new(select.clone()));
-    let relations = relation_names(select);
-    let mut items = Vec::new();
-    for item in &select.projection {
-        let names = match (item, &relations) {
-            (SelectItem::Wildcard(_), Some(relations)) => relations.clone(),
-            (SelectItem::Wildcard(_), None) => {
-                // Relations share columns. Their names are unique, as in the view.
-                let columns = columns_of(&query, item.clone(), environment)?;
-                let columns = columns.iter().map(|column| quoted(column));
-                items.extend(
-                    columns.map(|column| SelectItem::UnnamedExpr(Expr::Identifier(column))),
-                );
-                continue;
-            }
-            (
-                SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), _),
-                _,
-            ) => match name.0.last().and_then(|part| part.as_ident()) {
-                Some(name) => vec![quoted(&identifier(name))],
-                None => Vec::new(),
-            },
-            _ => {
-                items.push(item.clone());
-                continue;
-            }
-        };
-        for name in names {
-            let all = SelectItem::QualifiedWildcard(
-                SelectItemQualifiedWildcardKind::ObjectName(AstName::from(vec![name.clone()])),
-                WildcardAdditionalOptions::default(),
-            );
-            for column in columns_of(&query, all, environment)? {
-                let parts = vec![name.clone(), quoted(&column)];
-                items.push(SelectItem::UnnamedExpr(Expr::CompoundIdentifier(parts)));
-            }
-        }
-    }
-    select.projection = items;
-    Ok(())
-}
-
-/// Returns the names of the relations in `FROM`; `None` if some have none, or share columns.
-fn relation_names(select: &Select) -> Option<Vec<Ident>> {
-    let name = |factor: &TableFactor| match factor {
-        TableFactor::Table { name, alias, .. } => {
-            let last = name.0.last()?.as_ident()?;
-            let name = alias.as_ref().map_or(last, |alias| &alias.name);
-            Some(quoted(&identifier(name)))
-        }
-        TableFactor::Derived {
-            alias: Some(alias), ..
-        }
-        | TableFactor::Function {
-            alias: Some(alias), ..
-        }
-        | TableFactor::UNNEST {
-            alias: Some(alias), ..
-        } => Some(quoted(&identifier(&alias.name))),
-        _ => None,
-    };
-    let mut names = Vec::new();
-    for item in &select.from {
-        names.push(name(&item.relation)?);
-        for join in &item.joins {
-            let (JoinOperator::Join(constraint)
-            | JoinOperator::Inner(constraint)
-            | JoinOperator::CrossJoin(constraint)
-            | JoinOperator::Left(constraint)
-            | JoinOperator::LeftOuter(constraint)
-            | JoinOperator::Right(constraint)
-            | JoinOperator::RightOuter(constraint)
-            | JoinOperator::FullOuter(constraint)) = &join.join_operator
-            else {
-                return None;
-            };
-            if matches!(
-                constraint,
-                JoinConstraint::Using(_) | JoinConstraint::Natural
-            ) {
-                return None;
-            }
-            names.push(name(&join.relation)?);
-        }
-    }
-    Some(names)
-}
-
-/// Returns the columns that an item of a query stands for.
-fn columns_of(
-    query: &Query,
-    item: SelectItem,
-    environment: &Environment<'_>,
-) -> Result<Vec<String>, SqlError> {
+) -> Result<String, SqlError> {
     let mut query = query.clone();
-    (query.order_by, query.limit_clause, query.fetch) = (None, None, None);
-    if let SetExpr::Select(select) = &mut *query.body {
-        select.projection = vec![item];
-        (select.selection, select.having, select.distinct) = (None, None, None);
-        select.group_by = GroupByExpr::Expressions(Vec::new(), Vec::new());
-    }
-    let prepared = prepare_query(&query, &[], environment)?;
-    let columns = prepared.columns().iter();
-    Ok(columns.map(|column| column.name.to_string()).collect())
-}
-
-/// Replaces the name of a relation. Aliases keep its old name, and those of its columns.
-struct Renamer<'a> {
-    catalog: &'a Catalog,
-    search_path: &'a SearchPath,
-    relation: ObjectId,
-    new_name: &'a AstName,
-    old_columns: Option<&'a [Name]>,
-    is_changed: bool,
-}
-
-impl VisitorMut for Renamer<'_> {
-    type Break = ();
-
-    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
-        if let Some(table) = history_table_mut(factor)
-            && let Some(name) = parse_object_name(table)
-            && self.catalog.find_relation_id(&name, self.search_path) == Some(self.relation)
+    resolve_names(&mut query, environment)?;
+    let catalog = environment.catalog;
+    // The binder knows the table of `history` only as a value.
+    for_each_relation(&mut query, |name, item| {
+        if history_table_mut(&mut item.source).is_some()
+            && let Some(table) = catalog.find_relation(name, environment.search_path)
         {
-            *table = self.new_name.to_string();
-            self.is_changed = true;
+            set_name(item, &full_name(table, catalog));
         }
-        let TableFactor::Table {
-            name,
-            alias,
-            args: None,
-            ..
-        } = factor
-        else {
-            return ControlFlow::Continue(());
-        };
-        let mut parts = name.0.iter().rev().filter_map(|part| part.as_ident());
-        let Some(last) = parts.next().cloned() else {
-            return ControlFlow::Continue(());
-        };
-        let schema = parts.next().and_then(|schema| to_name(schema).ok());
-        let Ok(own) = to_name(&last) else {
-            return ControlFlow::Continue(());
-        };
-        let found = ObjectName { schema, name: own };
-        let found = self.catalog.find_relation_id(&found, self.search_path);
-        if found != Some(self.relation) {
-            return ControlFlow::Continue(());
-        }
-        self.is_changed = true;
-        *name = self.new_name.clone();
-        let alias = alias.get_or_insert_with(|| TableAlias {
-            explicit: true,
-            name: last,
-            columns: Vec::new(),
-            at: None,
-        });
-        if let Some(columns) = self.old_columns.filter(|_| alias.columns.is_empty()) {
-            let columns = columns.iter().map(|column| TableAliasColumnDef {
-                name: quoted(column),
-                data_type: None,
-            });
-            alias.columns = columns.collect();
-        }
-        ControlFlow::Continue(())
+    });
+    let text = query.to_string();
+    // The names may have made it too long.
+    parse_query(&text)?;
+    Ok(text)
+}
+
+fn full_name(relation: &Relation, catalog: &Catalog) -> ObjectName {
+    ObjectName {
+        schema: catalog
+            .schema(relation.schema())
+            .map(|schema| schema.name.clone()),
+        name: relation.name().clone(),
     }
 }
 
-/// Finds a relation among those that a query names.
-struct RelationFinder<'a> {
-    catalog: &'a Catalog,
-    search_path: &'a SearchPath,
-    relation: ObjectId,
+/// Passes each relation and call of `history` to `visit`, with the name in it.
+fn for_each_relation(query: &mut Query, visit: impl FnMut(&ObjectName, &mut FromItem)) {
+    struct Relations<F>(F);
+
+    impl<F: FnMut(&ObjectName, &mut FromItem)> VisitMut for Relations<F> {
+        fn visit_from_item(&mut self, item: &mut FromItem) {
+            visit::walk_from_item_mut(self, item);
+            let name = match &mut item.source {
+                FromSource::Relation { name, .. } => Some(name.clone()),
+                source => history_table_mut(source).and_then(|text| parse_object_name(text)),
+            };
+            if let Some(name) = name {
+                self.0(&name, item);
+            }
+        }
+    }
+
+    Relations(visit).visit_query(query);
 }
 
-impl Visitor for RelationFinder<'_> {
-    type Break = ();
+fn set_name(item: &mut FromItem, new: &ObjectName) {
+    if let FromSource::Relation { name, .. } = &mut item.source {
+        name.clone_from(new);
+    } else if let Some(text) = history_table_mut(&mut item.source) {
+        let parts: Vec<_> = new
+            .schema
+            .iter()
+            .chain([&new.name])
+            .map(|part| quote_identifier(part))
+            .collect();
+        *text = parts.join(".");
+    }
+}
 
-    fn pre_visit_relation(&mut self, name: &AstName) -> ControlFlow<()> {
-        let mut parts = name.0.iter().rev().filter_map(|part| part.as_ident());
-        let own = parts.next().and_then(|name| to_name(name).ok());
-        let schema = parts.next().and_then(|schema| to_name(schema).ok());
-        let found = own.and_then(|name| {
-            let name = ObjectName { schema, name };
-            self.catalog.find_relation_id(&name, self.search_path)
-        });
-        if found == Some(self.relation) {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
+/// Names by which queries know a relation.
+#[derive(PartialEq)]
+struct RelationNames {
+    name: ObjectName,
+    /// Columns by their positions; `None` for dropped ones.
+    columns: Vec<Option<Name>>,
+}
+
+impl RelationNames {
+    fn of(relation: &Relation, catalog: &Catalog) -> Self {
+        let columns = match relation {
+            Relation::Table(table) => table
+                .columns
+                .iter()
+                .map(|column| (!column.is_dropped).then(|| column.name.clone()))
+                .collect(),
+            Relation::View(view) => view.columns.iter().cloned().map(Some).collect(),
+            Relation::Sequence(_) => Vec::new(),
+        };
+        Self {
+            name: full_name(relation, catalog),
+            columns,
         }
+    }
+
+    /// Makes an item of `FROM` mean with the new names what it meant with these.
+    fn adapt(&self, new: &Self, item: &mut FromItem, used: &UsedNames) {
+        let history = history_table_mut(&mut item.source).and(Name::new("history").ok());
+        let mut alias = item.alias.take().unwrap_or_else(|| Alias {
+            name: history.clone().unwrap_or_else(|| self.name.name.clone()),
+            columns: Vec::new(),
+        });
+        let mut given = std::mem::take(&mut alias.columns).into_iter();
+        let mut defaults = Vec::new();
+        for (position, column) in new.columns.iter().enumerate() {
+            let old = self.columns.get(position).cloned().flatten();
+            let known = old.map(|old| given.next().unwrap_or(old));
+            if let Some(column) = column {
+                alias
+                    .columns
+                    .push(known.unwrap_or_else(|| used.free_name(column, &alias.columns)));
+                defaults.push(column);
+            }
+        }
+        // `history` has further columns.
+        alias.columns.extend(given);
+        while alias
+            .columns
+            .last()
+            .is_some_and(|last| defaults.get(alias.columns.len() - 1) == Some(&last))
+        {
+            alias.columns.pop();
+        }
+        set_name(item, &new.name);
+        if !alias.columns.is_empty() || alias.name != *history.as_ref().unwrap_or(&new.name.name) {
+            item.alias = Some(alias);
+        }
+    }
+}
+
+/// Names of columns in a query.
+#[derive(Default)]
+struct UsedNames {
+    unqualified: BTreeSet<Name>,
+    qualified: BTreeSet<Name>,
+    /// Set if a qualifier can mean several tables.
+    has_join_alias: bool,
+}
+
+impl UsedNames {
+    /// Returns a name for a new column that nothing in the query can mean.
+    fn free_name(&self, name: &Name, others: &[Name]) -> Name {
+        let is_taken = |name: &Name| {
+            others.contains(name)
+                || self.unqualified.contains(name)
+                || self.has_join_alias && self.qualified.contains(name)
+        };
+        let stem = &name[..name.floor_char_boundary(50)];
+        let numbered =
+            (1..u32::MAX).filter_map(|number| Name::new(&format!("{stem}_{number}")).ok());
+        std::iter::once(name.clone())
+            .chain(numbered)
+            .find(|name| !is_taken(name))
+            .expect("a query has fewer names")
+    }
+}
+
+impl Visit for UsedNames {
+    fn visit_expr(&mut self, expr: &Expr) {
+        match &expr.kind {
+            ExprKind::Column(names) if names.len() == 1 => self.unqualified.extend(names.clone()),
+            ExprKind::Column(names) => self.qualified.extend(names.last().cloned()),
+            _ => visit::walk_expr(self, expr),
+        }
+    }
+
+    fn visit_from_item(&mut self, item: &FromItem) {
+        if let FromSource::Join(join) = &item.source {
+            self.has_join_alias |= item.alias.is_some();
+            if let JoinCondition::Using { columns, .. } = &join.condition {
+                self.unqualified.extend(columns.clone());
+            }
+        }
+        visit::walk_from_item(self, item);
     }
 }
 
 impl Change<'_> {
     /// Reports whether the query of a view names a relation.
     pub(super) fn uses_relation(&self, view: &View, relation: ObjectId) -> bool {
-        let mut finder = RelationFinder {
-            catalog: &self.catalog,
-            search_path: &view.search_path,
-            relation,
-        };
-        parse_query(&view.query).is_ok_and(|query| Visit::visit(&query, &mut finder).is_break())
-    }
-
-    /// Returns all views.
-    fn views(&self) -> Vec<Arc<View>> {
-        let relations = self.catalog.relations();
-        let views = relations.filter_map(|relation| match relation {
-            Relation::View(view) => Some(Arc::clone(view)),
-            _ => None,
-        });
-        views.collect()
+        let mut is_used = false;
+        if let Ok(mut query) = parse_query(&view.query) {
+            for_each_relation(&mut query, |name, _| {
+                is_used |= self.catalog.find_relation_id(name, &view.search_path) == Some(relation);
+            });
+        }
+        is_used
     }
 
     /// Returns the views whose queries the change has made invalid.
@@ -383,41 +218,47 @@ impl Change<'_> {
             catalog,
             ..self.environment()
         };
-        let is_broken = |view: &Arc<View>| prepare_view(view, &environment).is_err();
-        self.views().into_iter().filter(is_broken).collect()
+        views(catalog)
+            .filter(|view| prepare_view(view, &environment).is_err())
+            .cloned()
+            .collect()
     }
 
-    /// Changes the views that use a relation after it, or one of its columns, got another name.
-    /// `old` is the catalogue from before.
-    pub(super) fn rename_in_views(
-        &mut self,
-        relation: ObjectId,
-        old: &Catalog,
-        old_columns: Option<&[Name]>,
-    ) -> Result<(), SqlError> {
-        let Some(found) = self.catalog.relation(relation) else {
-            return Ok(());
+    /// Returns the views that need another text when a relation gets this definition.
+    pub(super) fn adapted_views(&self, relation: &Relation) -> Result<Vec<View>, SqlError> {
+        let mut adapted = Vec::new();
+        let Some(old) = self.catalog.relation(relation.id()) else {
+            return Ok(adapted);
         };
-        let schema = self.catalog.schema(found.schema());
-        let schema = schema.map_or_else(Name::public, |schema| schema.name.clone());
-        let new_name = AstName::from(vec![quoted(&schema), quoted(found.name())]);
-        for view in self.views() {
+        let [old, new] = [old, relation].map(|relation| RelationNames::of(relation, &self.catalog));
+        if old == new {
+            return Ok(adapted);
+        }
+        for view in views(&self.catalog).filter(|view| view.id != relation.id()) {
+            self.environment().session.charge_binding(&view.query)?;
             let mut query = parse_query(&view.query)?;
-            let mut renamer = Renamer {
-                catalog: old,
-                search_path: &view.search_path,
-                relation,
-                new_name: &new_name,
-                old_columns,
-                is_changed: false,
-            };
-            let _ = VisitMut::visit(&mut query, &mut renamer);
-            if renamer.is_changed {
-                let mut view = (*view).clone();
-                view.query = query_text(&query);
-                self.put_relation(view.into())?;
+            let mut used = UsedNames::default();
+            used.visit_query(&query);
+            for_each_relation(&mut query, |name, item| {
+                if *name == old.name {
+                    old.adapt(&new, item, &used);
+                }
+            });
+            let query = query.to_string();
+            if query != view.query {
+                adapted.push(View {
+                    query,
+                    ..(**view).clone()
+                });
             }
         }
-        Ok(())
+        Ok(adapted)
     }
+}
+
+fn views(catalog: &Catalog) -> impl Iterator<Item = &Arc<View>> {
+    catalog.relations().filter_map(|relation| match relation {
+        Relation::View(view) => Some(view),
+        _ => None,
+    })
 }

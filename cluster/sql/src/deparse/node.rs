@@ -8,6 +8,8 @@ use crate::sql_type::SqlType;
 pub(super) enum Node {
     /// Text that never needs parentheses, such as a column.
     Name(String),
+    /// `relation.*`, with the name of its type.
+    WholeRow(String, String),
     Constant(Constant),
     Cast(Box<Cast>),
     /// Operator with one or two operands.
@@ -25,6 +27,11 @@ pub(super) enum Node {
     /// `ARRAY[…]`, with the type of an empty one.
     Array(Vec<Node>, Option<String>),
     Row(Vec<Node>),
+    /// `<` or a similar operator between two row constructors.
+    RowComparison(Box<[Node; 2]>, String),
+    Field(Box<Node>, String),
+    /// Argument behind `VARIADIC` or its name.
+    Labeled(String, Box<Node>),
     Subscript(Box<Node>, Vec<Vec<Option<Node>>>),
     Call(Box<Call>),
     /// Function with words between the arguments, such as `EXTRACT(year FROM day)`.
@@ -58,6 +65,8 @@ pub(super) struct Cast {
     pub(super) is_implicit: bool,
     /// Set if a function converts the value.
     pub(super) is_function: bool,
+    /// Set if the argument has the type already, and only its modifier changes.
+    pub(super) is_same_type: bool,
 }
 
 /// Call of a function.
@@ -69,14 +78,21 @@ pub(super) struct Call {
     pub(super) order: Vec<OrderKey>,
     pub(super) within_group: Vec<OrderKey>,
     pub(super) filter: Option<Node>,
-    pub(super) window: Option<Window>,
+    pub(super) over: Option<Over>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
+pub(super) enum Over {
+    Named(String),
+    Window(Window),
+}
+
+#[derive(Clone, Debug)]
 pub(super) struct Window {
+    pub(super) base: Option<String>,
     pub(super) partition: Vec<Node>,
     pub(super) order: Vec<OrderKey>,
-    pub(super) frame: Option<String>,
+    pub(super) frame: Option<Node>,
 }
 
 #[derive(Clone, Debug)]
@@ -100,7 +116,7 @@ pub(super) enum SubqueryKind {
     Array,
     Exists,
     /// `IN`, `< ANY` and similar.
-    Compared(Node, String),
+    Compared(Vec<Node>, String),
 }
 
 /// Query.
@@ -112,12 +128,16 @@ pub(super) struct Query {
     pub(super) order: Vec<OrderKey>,
     pub(super) offset: Option<Node>,
     pub(super) limit: Option<Node>,
+    pub(super) has_ties: bool,
+    /// `FOR UPDATE` or a similar clause for each locked relation.
+    pub(super) locks: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Cte {
+    /// Name with the list of columns.
     pub(super) name: String,
-    pub(super) columns: Vec<String>,
+    pub(super) is_materialized: Option<bool>,
     pub(super) query: Query,
 }
 
@@ -136,8 +156,18 @@ pub(super) struct Select {
     pub(super) items: Vec<Item>,
     pub(super) from: Vec<From>,
     pub(super) condition: Option<Node>,
-    pub(super) group: Vec<Node>,
+    pub(super) is_group_distinct: bool,
+    pub(super) group: Vec<Group>,
     pub(super) having: Option<Node>,
+    pub(super) windows: Vec<(String, Window)>,
+}
+
+/// Item of `GROUP BY`.
+#[derive(Clone, Debug)]
+pub(super) enum Group {
+    Key(Node),
+    /// Items in parentheses behind a word such as `ROLLUP`, which may be empty.
+    List(&'static str, Vec<Group>),
 }
 
 /// Output column.
@@ -151,10 +181,19 @@ pub(super) struct Item {
 
 /// Item of `FROM`.
 #[derive(Clone, Debug)]
-pub(super) enum From {
-    /// Relation with its alias, which may be empty.
-    Relation(String, String),
-    Subquery(Box<Query>, String),
+pub(super) struct From {
+    pub(super) source: Source,
+    pub(super) is_lateral: bool,
+    /// Name with the list of columns.
+    pub(super) alias: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    Relation(String),
+    Subquery(Box<Query>),
+    /// Call, and whether it has `WITH ORDINALITY`.
+    Function(Node, bool),
     Join(Box<Join>),
 }
 
@@ -165,7 +204,8 @@ pub(super) struct Join {
     /// `JOIN`, `LEFT JOIN` and so on.
     pub(super) kind: &'static str,
     pub(super) condition: Option<Node>,
-    pub(super) using: Vec<String>,
+    /// `USING (…)`, or `ON TRUE` for an outer join without a condition.
+    pub(super) using: Option<String>,
 }
 
 impl Query {
@@ -177,7 +217,11 @@ impl Query {
                     item.name = name.to_string();
                 }
             }
-            Body::Set(_, queries) => queries[0].rename_columns(names),
+            Body::Set(_, queries) => {
+                for query in queries.iter_mut() {
+                    query.rename_columns(names);
+                }
+            }
             Body::Values(_) => {}
         }
     }

@@ -3,7 +3,9 @@
 //! Without *pretty*, each operator has parentheses. With it, only operands that could be
 //! misunderstood have them; the rules are those of PostgreSQL, which are not the fewest possible.
 
-use super::node::{Call, Cast, Constant, Node, OrderKey, Part, SubqueryKind, Window};
+mod query;
+
+use super::node::{Call, Cast, Constant, Node, OrderKey, Over, Part, SubqueryKind, Window};
 use crate::expression::quote_identifier;
 use crate::sql_type::SqlType;
 
@@ -12,11 +14,15 @@ pub(super) const INDENT: i32 = 8;
 /// Spaces by which the branches of `CASE`, and items on a line of their own, are indented.
 pub(super) const ITEM_INDENT: i32 = 4;
 
+/// Indentation beyond which lines move less, and begin at the left again.
+const INDENT_MAX: i32 = 40;
+
 /// Text with the state of its indentation.
 pub(super) struct Printer {
     pub(super) text: String,
     pub(super) is_pretty: bool,
     pub(super) indent: i32,
+    pub(super) wrap_column: usize,
 }
 
 impl Printer {
@@ -25,6 +31,7 @@ impl Printer {
             text: String::new(),
             is_pretty,
             indent: 0,
+            wrap_column: 0,
         }
     }
 
@@ -42,53 +49,90 @@ impl Printer {
         self.indent += before;
         self.text.truncate(self.text.trim_end_matches(' ').len());
         self.text.push('\n');
-        let spaces = self.indent.max(0) + extra;
+        let spaces = extra
+            + if self.indent < INDENT_MAX {
+                self.indent.max(0)
+            } else {
+                (self.indent - INDENT_MAX) / ITEM_INDENT % INDENT_MAX
+            };
         let spaces = usize::try_from(spaces).unwrap_or(0);
         self.text.extend(std::iter::repeat_n(' ', spaces));
         self.push(word);
         self.indent = (self.indent + after).max(0);
     }
 
-    /// Prints something in parentheses, unless they are left out.
-    fn grouped(&mut self, print: impl FnOnce(&mut Self)) {
-        if !self.is_pretty {
+    /// Prints something, in parentheses if it needs them.
+    fn enclosed(&mut self, has_parentheses: bool, print: impl FnOnce(&mut Self)) {
+        if has_parentheses {
             self.push("(");
         }
         print(self);
-        if !self.is_pretty {
+        if has_parentheses {
             self.push(")");
         }
     }
 
-    /// Prints expressions with commas.
-    pub(super) fn list(&mut self, nodes: &[Node]) {
-        for (index, node) in nodes.iter().enumerate() {
+    /// Prints something in parentheses, unless the text is pretty.
+    fn grouped(&mut self, print: impl FnOnce(&mut Self)) {
+        self.enclosed(!self.is_pretty, print);
+    }
+
+    fn separated<T>(&mut self, items: &[T], separator: &str, mut print: impl FnMut(&mut Self, &T)) {
+        for (index, item) in items.iter().enumerate() {
             if index > 0 {
-                self.push(", ");
+                self.push(separator);
             }
-            self.expression(node, true);
+            print(self, item);
+        }
+    }
+
+    /// Prints expressions with commas.
+    fn list(&mut self, nodes: &[Node]) {
+        self.separated(nodes, ", ", |printer, node| printer.expression(node, true));
+    }
+
+    /// Prints a value of a list in which `relation.*` alone would stand for its columns.
+    fn single_value(&mut self, node: &Node, shows_implicit: bool) {
+        self.expression(node, shows_implicit);
+        if let Node::WholeRow(_, type_name) = node {
+            self.push(&format!("::{type_name}"));
         }
     }
 
     /// Prints an operand, in parentheses if it needs them.
     fn operand(&mut self, node: &Node, shows_implicit: bool, parent: &Node, is_first: bool) {
         let needs_parentheses = self.is_pretty && !is_simple(node, parent, is_first);
-        if needs_parentheses {
-            self.push("(");
-        }
-        self.expression(node, shows_implicit);
-        if needs_parentheses {
-            self.push(")");
-        }
+        self.enclosed(needs_parentheses, |printer| {
+            printer.expression(node, shows_implicit)
+        });
     }
 
     /// Prints an expression. `shows_implicit` is set where PostgreSQL shows conversions that the
     /// statement does not have.
-    #[expect(clippy::too_many_lines, reason = "one arm for each kind of expression")]
     pub(super) fn expression(&mut self, node: &Node, shows_implicit: bool) {
+        crate::stack::with_step(|| self.expression_inner(node, shows_implicit));
+    }
+
+    #[expect(clippy::too_many_lines, reason = "one arm for each kind of expression")]
+    fn expression_inner(&mut self, node: &Node, shows_implicit: bool) {
         match node {
             Node::Name(name) => self.push(name),
+            Node::WholeRow(relation, _) => self.push(&format!("{relation}.*")),
             Node::Constant(constant) => self.constant(constant, true),
+            Node::RowComparison(rows, symbol) => self.enclosed(true, |printer| {
+                printer.separated(&rows[..], &format!(" {symbol} "), |printer, row| {
+                    printer.expression(row, true)
+                });
+            }),
+            Node::Field(row, name) => {
+                let is_step = matches!(**row, Node::Field(..) | Node::Subscript(..));
+                self.enclosed(!is_step, |printer| printer.expression(row, true));
+                self.push(&format!(".{name}"));
+            }
+            Node::Labeled(label, argument) => {
+                self.push(label);
+                self.expression(argument, true);
+            }
             Node::Cast(cast) if cast.is_implicit && !shows_implicit => {
                 self.operand(&cast.argument, false, node, true);
             }
@@ -131,7 +175,7 @@ impl Printer {
                 printer.push(")");
             }),
             Node::Collate(operand, collation) => self.grouped(|printer| {
-                printer.operand(operand, true, node, true);
+                printer.operand(operand, shows_implicit, node, true);
                 printer.push(&format!(" COLLATE {collation}"));
             }),
             Node::Case(operand, branches, otherwise) => {
@@ -147,18 +191,16 @@ impl Printer {
             }
             Node::Row(fields) => {
                 self.push("ROW(");
-                self.list(fields);
+                self.separated(fields, ", ", |printer, field| {
+                    printer.single_value(field, true)
+                });
                 self.push(")");
             }
             Node::Subscript(value, subscripts) => {
-                let needs_parentheses = !matches!(**value, Node::Name(_));
-                if needs_parentheses {
-                    self.push("(");
-                }
-                self.expression(value, true);
-                if needs_parentheses {
-                    self.push(")");
-                }
+                let is_step = matches!(**value, Node::Name(_) | Node::Field(..));
+                self.enclosed(!is_step, |printer| {
+                    printer.expression(value, shows_implicit)
+                });
                 for bounds in subscripts {
                     self.push("[");
                     for (index, bound) in bounds.iter().enumerate() {
@@ -199,12 +241,12 @@ impl Printer {
                     }
                     SubqueryKind::Compared(left, operator) => {
                         self.push("(");
-                        self.expression(left, true);
+                        self.enclosed(left.len() > 1, |printer| printer.list(left));
                         self.push(&format!(" {operator} ("));
                         closing = "))";
                     }
                 }
-                self.query(&subquery.query, self.indent);
+                self.query(&subquery.query, false);
                 self.push(closing);
             }
         }
@@ -214,7 +256,7 @@ impl Printer {
     fn constant(&mut self, constant: &Constant, has_type: bool) {
         let Some(text) = &constant.text else {
             self.push("NULL");
-            if has_type && constant.sql_type != SqlType::Unknown {
+            if has_type {
                 self.push(&format!("::{}", constant.type_name));
             }
             return;
@@ -243,7 +285,7 @@ impl Printer {
     fn cast(&mut self, cast: &Cast, node: &Node) {
         match &cast.argument {
             // A literal of the type, to which the cast gives a length.
-            Node::Constant(constant) if cast.type_name.starts_with(&constant.type_name) => {
+            Node::Constant(constant) if cast.is_same_type => {
                 self.constant(constant, false);
             }
             argument => self.grouped(|printer| printer.operand(argument, false, node, true)),
@@ -297,23 +339,26 @@ impl Printer {
             self.expression(filter, false);
             self.push(")");
         }
-        if let Some(window) = &call.window {
-            self.push(" OVER (");
-            self.window(window);
-            self.push(")");
+        match &call.over {
+            None => {}
+            Some(Over::Named(name)) => self.push(&format!(" OVER {name}")),
+            Some(Over::Window(window)) => {
+                self.push(" OVER ");
+                self.window(window);
+            }
         }
     }
 
     fn window(&mut self, window: &Window) {
+        self.push("(");
         let mut separator = "";
+        if let Some(base) = &window.base {
+            self.push(base);
+            separator = " ";
+        }
         if !window.partition.is_empty() {
             self.push("PARTITION BY ");
-            for (index, key) in window.partition.iter().enumerate() {
-                if index > 0 {
-                    self.push(", ");
-                }
-                self.key(key);
-            }
+            self.separated(&window.partition, ", ", Self::key);
             separator = " ";
         }
         if !window.order.is_empty() {
@@ -322,8 +367,10 @@ impl Printer {
             separator = " ";
         }
         if let Some(frame) = &window.frame {
-            self.push(&format!("{separator}{frame}"));
+            self.push(separator);
+            self.expression(frame, false);
         }
+        self.push(")");
     }
 
     pub(super) fn order(&mut self, keys: &[OrderKey]) {
@@ -343,18 +390,30 @@ impl Printer {
 
     /// Prints an expression by which rows are sorted or grouped.
     pub(super) fn key(&mut self, node: &Node) {
-        let is_call = matches!(node, Node::Call(_) | Node::Syntax(_))
-            || matches!(node, Node::Cast(cast) if cast.is_function);
-        let is_plain = matches!(node, Node::Name(_) | Node::Constant(_));
-        let needs_parentheses = !is_plain && (self.is_pretty || is_call);
-        if needs_parentheses {
-            self.push("(");
-        }
-        self.expression(node, true);
-        if needs_parentheses {
-            self.push(")");
-        }
+        let needs_parentheses = match node {
+            // A number alone would mean an output column.
+            Node::Constant(constant) => {
+                self.constant(constant, false);
+                return self.push(&format!("::{}", constant.type_name));
+            }
+            Node::Name(_) | Node::WholeRow(..) => false,
+            // The names of `COALESCE` and similar syntax are in upper case.
+            Node::Call(call) => self.is_pretty || !call.name.starts_with(char::is_uppercase),
+            Node::Syntax(_) | Node::AtTimeZone(_) => true,
+            Node::Cast(cast) => self.is_pretty || cast.is_function,
+            _ => self.is_pretty,
+        };
+        self.enclosed(needs_parentheses, |printer| printer.expression(node, true));
     }
+}
+
+/// Returns names with commas, in parentheses; nothing if there are none.
+pub(super) fn name_list<'n>(names: impl Iterator<Item = &'n str>) -> String {
+    let names: Vec<_> = names.map(quoted).collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!("({})", names.join(", "))
 }
 
 /// Returns a name with quotes if it needs them.
@@ -372,6 +431,9 @@ fn is_simple(node: &Node, parent: &Node, is_first: bool) -> bool {
     };
     match node {
         Node::Name(_)
+        | Node::WholeRow(..)
+        | Node::Field(..)
+        | Node::Labeled(..)
         | Node::Constant(_)
         | Node::Subscript(..)
         | Node::Array(..)
@@ -403,6 +465,6 @@ fn is_simple(node: &Node, parent: &Node, is_first: bool) -> bool {
             matches!(parent, Node::Logic(..)) || has_own_parentheses()
         }
         Node::Logic(..) => matches!(parent, Node::Logic("OR", _)) || has_own_parentheses(),
-        Node::Quantified(..) | Node::Collate(..) => false,
+        Node::Quantified(..) | Node::Collate(..) | Node::RowComparison(..) => false,
     }
 }

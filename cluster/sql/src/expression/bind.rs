@@ -6,31 +6,37 @@
 
 mod aggregate;
 mod cast;
+mod collation;
+mod column;
 mod function;
 mod literal;
 mod operator;
 mod predicate;
+mod row;
 mod special;
 mod subquery;
+mod window;
 
 use std::cell::{Cell, RefCell};
-use std::sync::Arc;
 
-use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::{AccessExpr, Expr, Ident, Subscript};
+use pyralog_parser::ast::{Expr, ExprKind, NamedWindow, SortBy};
+use pyralog_types::{SqlError, SqlState};
 
-pub(crate) use self::aggregate::{Aggregate, WindowCall, WindowFunction};
-pub(crate) use self::function::SetCall;
-pub(crate) use self::operator::{check_collation, symbol as operator_symbol};
-use super::functions::array;
+pub(crate) use self::aggregate::Aggregate;
+use self::collation::Collations;
+pub(crate) use self::collation::check_collation;
+pub(crate) use self::function::{SetCall, find_signatures};
+pub(crate) use self::row::{find_field, is_expansion, row_fields, select_field};
+pub(crate) use self::window::{WindowCall, WindowFunction};
+use super::functions::array::{GREATEST, LEAST};
 use super::signature::Function;
 use super::{Call, CallTypes, CastContext, Expression, TypedExpression};
 use crate::catalog::{ObjectId, Privileges, SearchPath};
 use crate::position::Locate as _;
 use crate::privilege::RelationAccess;
-use crate::query::{PointInTime, Scope, SortKey};
+use crate::query::{PointInTime, ResolvedNames, Scope, SortKey};
 use crate::session::Environment;
-use crate::sql_type::{Field, SqlType, TypeModifier};
+use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_step;
 
 /// Maximum depth of expressions. Too low: generated statements are refused. Too high: the stack
@@ -60,6 +66,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) is_shared_definition: bool,
     /// Path by which a printed definition finds its objects, if it is not that of the environment.
     pub(crate) printed_path: Option<&'a SearchPath>,
+    /// Record of what the names mean, while a view is created.
+    pub(crate) resolved: Option<&'a ResolvedNames>,
     /// Relations that the statement uses.
     pub(crate) accesses: RefCell<Vec<RelationAccess>>,
 }
@@ -88,11 +96,14 @@ pub(crate) enum Clause {
     On,
     Limit,
     Values,
+    /// Only row of `INSERT … VALUES`, which may call set-returning functions.
+    InsertedRow,
     FromFunction,
     AsOf,
     Filter,
     AggregateArgument,
     WindowDefinition,
+    WindowFrame,
     Column,
     Update,
     Returning,
@@ -108,12 +119,13 @@ impl Clause {
             Self::Where => "WHERE",
             Self::On => "JOIN conditions",
             Self::Limit => "LIMIT",
-            Self::Values => "VALUES",
+            Self::Values | Self::InsertedRow => "VALUES",
             Self::FromFunction => "functions in FROM",
             Self::AsOf => "AS OF",
             Self::Filter => "FILTER",
             Self::AggregateArgument => "aggregate function calls",
             Self::WindowDefinition => "window definitions",
+            Self::WindowFrame => "window frames",
             Self::Column => "column expressions",
             Self::Update => "UPDATE",
             Self::Returning => "RETURNING",
@@ -129,6 +141,7 @@ pub(crate) struct Collected {
     pub(crate) groupings: Vec<Vec<Expression>>,
     pub(crate) windows: Vec<WindowCall>,
     pub(crate) sets: Vec<SetCall>,
+    collations: Collations,
 }
 
 /// Binder of the expressions in a clause.
@@ -138,21 +151,7 @@ pub(crate) struct ExpressionBinder<'b> {
     pub(crate) clause: Clause,
     pub(crate) collected: &'b mut Collected,
     /// Definitions of the clause `WINDOW`.
-    pub(crate) windows: &'b [sqlparser::ast::NamedWindowDefinition],
-}
-
-/// Returns the name that an identifier means: in lower case unless it is quoted.
-pub(crate) fn identifier(ident: &Ident) -> String {
-    if ident.quote_style.is_some() {
-        ident.value.clone()
-    } else {
-        ident.value.to_lowercase()
-    }
-}
-
-/// Returns the error for syntax that PostgreSQL has not, or that is not supported.
-pub(crate) fn unsupported_syntax(what: &str) -> SqlError {
-    SqlError::unsupported(what)
+    pub(crate) windows: &'b [NamedWindow],
 }
 
 impl<'a> Binder<'a> {
@@ -168,6 +167,7 @@ impl<'a> Binder<'a> {
             is_view: false,
             is_shared_definition: false,
             printed_path: None,
+            resolved: None,
             accesses: RefCell::default(),
         }
     }
@@ -257,38 +257,70 @@ pub(crate) fn call(
     TypedExpression::new(Expression::Call(Box::new(call)), result)
 }
 
+/// Returns the index of a call, which is added unless an equal one is there.
+fn collect<T: PartialEq>(calls: &mut Vec<T>, call: T) -> usize {
+    let known = calls.iter().position(|known| *known == call);
+    known.unwrap_or_else(|| {
+        calls.push(call);
+        calls.len() - 1
+    })
+}
+
 impl ExpressionBinder<'_> {
     /// Binds an expression.
     pub(crate) fn bind(&mut self, expr: &Expr) -> Result<TypedExpression, SqlError> {
         let binder = self.binder;
-        let bound = binder.nested(|| self.bind_inner(expr));
-        bound.map_err(|error| error.at_expression(expr))
+        let bound = binder.nested(|| self.derive_collation(|this| this.bind_inner(expr)));
+        bound.map_err(|error| error.find_in(expr).at(expr.position))
     }
 
-    /// Binds a condition.
+    /// Binds the condition of the clause.
     pub(crate) fn bind_condition(&mut self, expr: &Expr) -> Result<Expression, SqlError> {
-        let condition = self.bind(expr)?;
-        let name = match self.clause {
+        let construct = match self.clause {
             Clause::On => "JOIN/ON",
             clause => clause.name(),
         };
-        let condition = self.to_bool(condition, name);
-        Ok(condition
-            .map_err(|error| error.at_expression(expr))?
-            .expression)
+        self.bind_bool(expr, construct)
     }
 
-    pub(super) fn to_bool(
-        &self,
-        condition: TypedExpression,
-        construct: &str,
-    ) -> Result<TypedExpression, SqlError> {
-        let found = condition.sql_type.clone();
-        let converted = self.convert(condition, &SqlType::Bool, CastContext::Implicit)?;
-        converted.ok_or_else(|| {
-            let message = format!("argument of {construct} must be type boolean, not type {found}");
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-        })
+    /// Binds the boolean argument of a construct such as `AND`.
+    fn bind_bool(&mut self, expr: &Expr, construct: &str) -> Result<Expression, SqlError> {
+        let mismatch = |problem: &str| {
+            let message = format!("argument of {construct} must {problem}");
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at_expression(expr)
+        };
+        let value = self.bind(expr)?;
+        let found = value.sql_type.clone();
+        let condition = self
+            .convert(value, &SqlType::Bool, CastContext::Implicit)
+            .map_err(|error| error.at_expression(expr))?
+            .ok_or_else(|| mismatch(&format!("be type boolean, not type {found}")))?;
+        if self.returns_set(&condition.expression) {
+            return Err(mismatch("not return a set"));
+        }
+        Ok(condition.expression)
+    }
+
+    fn returns_set(&self, expression: &Expression) -> bool {
+        !self.collected.sets.is_empty()
+            && expression.contains(&mut |part| matches!(part, Expression::Pending(Pending::Set(_))))
+    }
+
+    /// Rejects a set-returning function within a construct that evaluates only some of its parts.
+    fn check_no_set(&self, expression: &Expression, construct: &str) -> Result<(), SqlError> {
+        if self.returns_set(expression) {
+            let message = format!("set-returning functions are not allowed in {construct}");
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        Ok(())
+    }
+
+    /// Binds parts of an expression to which the rules of another clause apply.
+    fn within<T>(&mut self, clause: Clause, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = std::mem::replace(&mut self.clause, clause);
+        let bound = bind(self);
+        self.clause = outer;
+        bound
     }
 
     fn bind_all(&mut self, exprs: &[Expr]) -> Result<Vec<TypedExpression>, SqlError> {
@@ -296,336 +328,102 @@ impl ExpressionBinder<'_> {
     }
 
     fn bind_inner(&mut self, expr: &Expr) -> Result<TypedExpression, SqlError> {
-        match expr {
-            Expr::Nested(inner) => self.bind(inner),
-            Expr::Identifier(ident) => self.bind_name(std::slice::from_ref(ident)),
-            Expr::CompoundIdentifier(parts) => self.bind_name(parts),
-            Expr::Value(value) => self.bind_value(&value.value),
-            Expr::TypedString(typed) => self.bind_typed_string(typed),
-            Expr::Interval(interval) => self.bind_interval(interval),
-            Expr::Cast {
-                expr, data_type, ..
-            } => self.bind_cast(expr, data_type),
-            Expr::BinaryOp { .. } => self.bind_binary(expr),
-            Expr::UnaryOp { op, expr } => self.bind_unary(*op, expr),
-            Expr::IsNull(operand) => self.bind_null_test(operand, true),
-            Expr::IsNotNull(operand) => self.bind_null_test(operand, false),
-            Expr::IsTrue(operand) => self.bind_truth_test(operand, Some(true), true, "IS TRUE"),
-            Expr::IsNotTrue(operand) => {
-                self.bind_truth_test(operand, Some(true), false, "IS NOT TRUE")
+        match &expr.kind {
+            ExprKind::Literal(literal) => literal::bind_literal(literal),
+            ExprKind::Parameter(number) => self.bind_parameter(*number),
+            ExprKind::Column(names) => self.bind_column(names),
+            ExprKind::Wildcard(qualifier) => self.bind_whole_row(qualifier),
+            ExprKind::Default => {
+                let message = "DEFAULT is not allowed in this context";
+                Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
             }
-            Expr::IsFalse(operand) => self.bind_truth_test(operand, Some(false), true, "IS FALSE"),
-            Expr::IsNotFalse(operand) => {
-                self.bind_truth_test(operand, Some(false), false, "IS NOT FALSE")
+            ExprKind::Cast(value, type_name) => self.bind_cast(value, type_name),
+            ExprKind::Collate(value, collation) => self.bind_collation(value, collation),
+            ExprKind::Unary(symbol, operand) => {
+                let operand = self.bind(operand)?;
+                self.operate(symbol, vec![operand])
             }
-            Expr::IsUnknown(operand) => self.bind_truth_test(operand, None, true, "IS UNKNOWN"),
-            Expr::IsNotUnknown(operand) => {
-                self.bind_truth_test(operand, None, false, "IS NOT UNKNOWN")
+            ExprKind::Binary(..) => self.bind_binary(expr),
+            ExprKind::And(operands) => self.bind_logic(operands, "AND", Expression::And),
+            ExprKind::Or(operands) => self.bind_logic(operands, "OR", Expression::Or),
+            ExprKind::Not(operand) => {
+                Ok(operator::negate_if(true, self.bind_bool(operand, "NOT")?))
             }
-            Expr::IsDistinctFrom(left, right) => self.bind_distinct(left, right, false),
-            Expr::IsNotDistinctFrom(left, right) => self.bind_distinct(left, right, true),
-            Expr::InList {
-                expr,
-                list,
-                negated,
-            } => self.bind_in_list(expr, list, *negated),
-            Expr::InSubquery {
-                expr,
-                subquery,
-                negated,
-            } => self.bind_in_subquery(expr, subquery, *negated),
-            Expr::Between {
-                expr,
-                negated,
+            ExprKind::Is {
+                operand,
+                test,
+                is_negated,
+            } => self.bind_test(operand, *test, *is_negated),
+            ExprKind::Distinct {
+                left,
+                right,
+                is_negated,
+            } => self.bind_distinct(left, right, *is_negated),
+            ExprKind::Between {
+                operand,
                 low,
                 high,
-            } => self.bind_between(expr, low, high, *negated),
-            Expr::Like {
-                negated,
-                any,
-                expr,
-                pattern,
-                escape_char,
-            } => self.bind_like("~~", *negated, *any, expr, pattern, escape_char.as_ref()),
-            Expr::ILike {
-                negated,
-                any,
-                expr,
-                pattern,
-                escape_char,
-            } => self.bind_like("~~*", *negated, *any, expr, pattern, escape_char.as_ref()),
-            Expr::SimilarTo {
-                negated,
-                expr,
-                pattern,
-                escape_char,
-            } => self.bind_similar(*negated, expr, pattern, escape_char.as_ref()),
-            Expr::AnyOp {
-                left,
-                compare_op,
-                right,
-                ..
-            } => self.bind_quantified(left, compare_op, right, false),
-            Expr::AllOp {
-                left,
-                compare_op,
-                right,
-            } => self.bind_quantified(left, compare_op, right, true),
-            Expr::Case {
+                is_negated,
+                is_symmetric,
+            } => {
+                let test = self.bind_between(operand, low, high, *is_symmetric)?;
+                Ok(operator::negate_if(*is_negated, test))
+            }
+            ExprKind::InList {
                 operand,
-                conditions,
-                else_result,
-                ..
-            } => self.bind_case(operand.as_deref(), conditions, else_result.as_deref()),
-            Expr::Exists { subquery, negated } => self.bind_exists(subquery, *negated),
-            Expr::Subquery(subquery) => self.bind_scalar_subquery(subquery),
-            Expr::Tuple(fields) => self.bind_row(fields),
-            Expr::Array(elements) => self.bind_array(&elements.elem, None),
-            Expr::CompoundFieldAccess { root, access_chain } => {
-                self.bind_access(root, access_chain)
+                list,
+                is_negated,
+            } => {
+                let test = self.bind_in_list(operand, list)?;
+                Ok(operator::negate_if(*is_negated, test))
             }
-            Expr::Collate { expr, collation } => self.bind_collation(expr, collation),
-            Expr::Function(function) => self.bind_function(function),
-            _ => self.bind_special_function(expr),
-        }
-    }
-
-    /// Binds the name of a column, of a field of one, or of a relation for its whole row.
-    fn bind_name(&mut self, parts: &[Ident]) -> Result<TypedExpression, SqlError> {
-        let names: Vec<String> = parts.iter().map(identifier).collect();
-        let Some((name, qualifier)) = names.split_last() else {
-            return Err(unsupported_syntax("empty name"));
-        };
-        let error = match self.scope.find_column(qualifier, name) {
-            Ok(found) => return Ok(found),
-            Err(error) => error,
-        };
-        if error.state() != SqlState::AMBIGUOUS_COLUMN {
-            if let Some(row) = self.scope.find_row(&names) {
-                return Ok(row);
+            ExprKind::QuantifiedArray {
+                left,
+                operator,
+                array,
+                is_all,
+            } => {
+                let (left, array) = (self.bind(left)?, self.bind(array)?);
+                let test = self.quantify(left, operator, array, *is_all)?;
+                Ok(TypedExpression::bool(test))
             }
-            if let [_, ..] = qualifier
-                && let Ok(row) = self.bind_name(&parts[..parts.len() - 1])
-                && matches!(row.sql_type, SqlType::Row(_))
-            {
-                let is_relation = self.scope.find_row(qualifier).is_some();
-                return Self::field(row, name)
-                    .map_err(|field_error| if is_relation { error } else { field_error });
+            ExprKind::QuantifiedQuery {
+                left,
+                operator,
+                query,
+                is_all,
+            } => self.quantify_subquery(left, operator, query, *is_all),
+            ExprKind::Exists(query) => self.bind_exists(query),
+            ExprKind::Subquery(query) => self.bind_scalar_subquery(query),
+            ExprKind::ArrayQuery(query) => self.bind_array_subquery(query),
+            ExprKind::Array(elements) => self.bind_array(elements, None),
+            ExprKind::Row { fields, .. } => {
+                let fields = self.bind_list(fields)?;
+                self.build_row(fields)
             }
-            // PostgreSQL calls these without parentheses.
-            let function = match name.as_str() {
-                name @ ("current_schema" | "current_user" | "session_user") => Some(name),
-                "current_role" | "user" => Some("current_user"),
-                "current_catalog" => Some("current_database"),
-                _ => None,
-            };
-            let is_function = qualifier.is_empty() && parts[0].quote_style.is_none();
-            if let Some(function) = function.filter(|_| is_function) {
-                return self.call_named(function, Vec::new());
+            ExprKind::Case {
+                operand,
+                branches,
+                otherwise,
+            } => self.bind_case(operand.as_deref(), branches, otherwise.as_deref()),
+            ExprKind::Coalesce(values) => self.bind_coalesce(values),
+            ExprKind::Greatest(values) => self.bind_extremum(values, GREATEST),
+            ExprKind::Least(values) => self.bind_extremum(values, LEAST),
+            ExprKind::NullIf(value, other) => self.bind_null_if(value, other),
+            ExprKind::Grouping(keys) => self.bind_grouping(keys),
+            ExprKind::Indirection(value, steps) => self.bind_indirection(value, steps),
+            ExprKind::Function(function) => self.bind_function(function),
+            ExprKind::ValueFunction(function, precision) => {
+                self.bind_value_function(*function, *precision)
             }
         }
-        Err(error)
-    }
-
-    /// Returns a field of a row.
-    fn field(row: TypedExpression, name: &str) -> Result<TypedExpression, SqlError> {
-        let fields = match &row.sql_type {
-            SqlType::Row(fields) => Arc::clone(fields),
-            other => {
-                let message = format!(
-                    "column notation .{name} applied to type {other}, which is not a composite type"
-                );
-                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-            }
-        };
-        let position = fields.iter().position(|field| *field.name == *name);
-        let position = position.ok_or_else(|| {
-            let message = format!("column \"{name}\" not found in data type record");
-            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-        })?;
-        let index = Datum::Int8(i64::try_from(position).unwrap_or(i64::MAX));
-        let index = TypedExpression::new(Expression::Constant(index), SqlType::Int8);
-        Ok(call(
-            array::FIELD,
-            vec![row, index],
-            fields[position].field_type.clone(),
-        ))
-    }
-
-    /// Binds `(row).*`, all fields of a row with their names.
-    pub(crate) fn bind_fields(
-        &mut self,
-        row: &Expr,
-    ) -> Result<Vec<(String, TypedExpression)>, SqlError> {
-        let row = self.bind(row)?;
-        let SqlType::Row(fields) = row.sql_type.clone() else {
-            let message = format!("type {} is not composite", row.sql_type);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-        };
-        let fields = fields.iter().map(|field| {
-            let value = Self::field(self.binder.copy(&row)?, &field.name)?;
-            Ok((field.name.to_string(), value))
-        });
-        fields.collect()
-    }
-
-    fn bind_row(&mut self, fields: &[Expr]) -> Result<TypedExpression, SqlError> {
-        let fields = self.bind_all(fields)?;
-        let fields = fields.into_iter().map(|field| self.known(field));
-        let fields = fields.collect::<Result<Vec<_>, _>>()?;
-        let types = fields.iter().enumerate().map(|(index, field)| Field {
-            name: format!("f{}", index + 1).into(),
-            field_type: field.sql_type.clone(),
-        });
-        let row_type = SqlType::Row(types.collect());
-        Ok(call(array::ROW, fields, row_type))
-    }
-
-    /// Binds `value[subscript]`, `value[low:high]` and `(row).field`.
-    fn bind_access(
-        &mut self,
-        root: &Expr,
-        chain: &[AccessExpr],
-    ) -> Result<TypedExpression, SqlError> {
-        let mut value = self.bind(root)?;
-        let mut rest = chain;
-        while let Some(access) = rest.first() {
-            match access {
-                AccessExpr::Dot(Expr::Identifier(ident)) => {
-                    value = Self::field(value, &identifier(ident))?;
-                    rest = &rest[1..];
-                }
-                AccessExpr::Dot(_) => return Err(unsupported_syntax("this field access")),
-                AccessExpr::Subscript(_) => {
-                    let is_subscript =
-                        |access: &AccessExpr| matches!(access, AccessExpr::Subscript(_));
-                    let count = rest
-                        .iter()
-                        .take_while(|access| is_subscript(access))
-                        .count();
-                    let (subscripts, after) = rest.split_at(count);
-                    let subscripts = subscripts.iter().filter_map(|access| match access {
-                        AccessExpr::Subscript(subscript) => Some(subscript),
-                        AccessExpr::Dot(_) => None,
-                    });
-                    value = self.bind_subscripts(value, &subscripts.collect::<Vec<_>>())?;
-                    rest = after;
-                }
-            }
-        }
-        Ok(value)
-    }
-
-    fn bind_subscripts(
-        &mut self,
-        value: TypedExpression,
-        subscripts: &[&Subscript],
-    ) -> Result<TypedExpression, SqlError> {
-        if value.sql_type == SqlType::Jsonb {
-            let mut arguments = vec![value];
-            for subscript in subscripts {
-                let Subscript::Index { index } = subscript else {
-                    let message = "jsonb subscript does not support slices";
-                    return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-                };
-                let index = self.bind(index)?;
-                arguments.push(self.known(index)?);
-            }
-            return Ok(call(array::SUBSCRIPT, arguments, SqlType::Jsonb));
-        }
-        let element = match &value.sql_type {
-            SqlType::Name => Some(SqlType::CharByte),
-            other => other.element(),
-        };
-        let element = element.ok_or_else(|| {
-            let message = format!(
-                "cannot subscript type {} because it does not support subscripting",
-                value.sql_type
-            );
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-        })?;
-        if value.sql_type == SqlType::Name {
-            return self.bind_name_subscript(value, subscripts);
-        }
-        let has_slice = subscripts
-            .iter()
-            .any(|part| matches!(part, Subscript::Slice { .. }));
-        let result = if has_slice {
-            value.sql_type.clone()
-        } else {
-            element
-        };
-        let mut arguments = vec![value];
-        for subscript in subscripts {
-            match subscript {
-                Subscript::Index { index } => {
-                    let index = self.bind_subscript(index)?;
-                    if has_slice {
-                        // An index among slices is one from 1.
-                        let one = Expression::Constant(Datum::Int4(1));
-                        arguments.push(TypedExpression::new(one, SqlType::Int4));
-                    }
-                    arguments.push(index);
-                }
-                Subscript::Slice {
-                    lower_bound,
-                    upper_bound,
-                    ..
-                } => {
-                    for bound in [lower_bound, upper_bound] {
-                        arguments.push(if let Some(bound) = bound {
-                            self.bind_subscript(bound)?
-                        } else {
-                            let missing = Datum::Record(Vec::new().into());
-                            TypedExpression::new(Expression::Constant(missing), SqlType::Int4)
-                        });
-                    }
-                }
-            }
-        }
-        let function = if has_slice {
-            array::SLICE
-        } else {
-            array::SUBSCRIPT
-        };
-        Ok(call(function, arguments, result))
-    }
-
-    /// Binds `name[index]`, which counts characters from 0.
-    fn bind_name_subscript(
-        &mut self,
-        value: TypedExpression,
-        subscripts: &[&Subscript],
-    ) -> Result<TypedExpression, SqlError> {
-        let [Subscript::Index { index }] = subscripts else {
-            return Err(unsupported_syntax("this subscript of a name"));
-        };
-        let index = self.bind_subscript(index)?;
-        let one = TypedExpression::new(Expression::Constant(Datum::Int4(1)), SqlType::Int4);
-        let index = self.operate("+", vec![index, one.clone()])?;
-        let character = self.call_named("substr", vec![value, index, one])?;
-        self.cast(character, &SqlType::CharByte, TypeModifier::NONE)
-    }
-
-    fn bind_subscript(&mut self, index: &Expr) -> Result<TypedExpression, SqlError> {
-        let index = self.bind(index)?;
-        let found = index.sql_type.clone();
-        let converted = self.convert(index, &SqlType::Int4, CastContext::Assignment)?;
-        converted.ok_or_else(|| {
-            let message = format!("array subscript must have type integer, not {found}");
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-        })
     }
 
     /// Binds `ORDER BY` within a function or window.
-    pub(crate) fn bind_order(
-        &mut self,
-        keys: &[sqlparser::ast::OrderByExpr],
-    ) -> Result<Vec<SortKey>, SqlError> {
+    pub(crate) fn bind_order(&mut self, keys: &[SortBy]) -> Result<Vec<SortKey>, SqlError> {
         let keys = keys.iter().map(|key| {
-            let bound = self.bind(&key.expr)?;
-            let bound = self.known(bound)?;
-            SortKey::new(bound, key.options)
+            let bound = self.bind_independent(&key.expr)?;
+            SortKey::new(self.known(bound)?, key)
         });
         keys.collect()
     }

@@ -58,7 +58,7 @@ pub(crate) fn common_type<'a>(
         if *next == SqlType::Unknown || next == common {
             continue;
         }
-        if *common == SqlType::Unknown {
+        if *common == SqlType::Unknown || next.refines(common) {
             common = next;
         } else if next.category() != common.category() {
             return Err((common.clone(), next.clone()));
@@ -73,6 +73,22 @@ pub(crate) fn common_type<'a>(
         SqlType::Unknown => SqlType::Text,
         common => common.clone(),
     })
+}
+
+/// Returns the type of the array that several items of `value IN (…)` form, if there is one.
+pub(crate) fn list_element_type<'a>(
+    value: &'a SqlType,
+    items: impl Iterator<Item = &'a SqlType>,
+) -> Option<SqlType> {
+    let types: Vec<_> = std::iter::once(value).chain(items).collect();
+    let common = common_type(types.iter().copied()).ok()?;
+    let is_element = types.len() > 2
+        && !common.is_row()
+        && common.element().is_none()
+        && types
+            .iter()
+            .all(|from| can_convert(from, &common, CastContext::Implicit));
+    is_element.then_some(common)
 }
 
 /// Returns the modifier that all expressions of a type have, if it is the same.

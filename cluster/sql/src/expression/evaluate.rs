@@ -157,7 +157,7 @@ impl Evaluator<'_> {
             Expression::Compare(comparison, operands) => {
                 let left = self.value(&operands[0], row)?;
                 let right = self.value(&operands[1], row)?;
-                compare(*comparison, &left, &right)
+                compare(*comparison, &left, &right)?
             }
             Expression::Call(call) => {
                 self.call(&call.function, &call.types, &call.arguments, row)?
@@ -267,7 +267,7 @@ impl Evaluator<'_> {
         right: &Datum,
     ) -> Result<Datum, SqlError> {
         match operator {
-            Operator::Compare(comparison) => Ok(compare(*comparison, left, right)),
+            Operator::Compare(comparison) => compare(*comparison, left, right),
             Operator::Function(function, types) => {
                 self.apply(function, types, &[left.clone(), right.clone()])
             }
@@ -392,7 +392,8 @@ impl Evaluator<'_> {
         Ok(logic.undecided())
     }
 
-    /// Compares two rows column by column. `=` needs all columns, `<>` one.
+    /// Compares two rows column by column. `=` needs all columns, and `<>` one. For the other operators, the first
+    /// difference or NULL decides.
     fn compare_rows(
         &self,
         left: &[Datum],
@@ -402,9 +403,22 @@ impl Evaluator<'_> {
         if let [operator] = operators {
             return self.operate(operator, &left[0], &right[0]);
         }
-        let is_not_equal = matches!(operators[0], Operator::Compare(Comparison::NotEqual));
-        let mut logic = Logic::new(is_not_equal);
-        for (operator, (left, right)) in operators.iter().zip(left.iter().zip(right)) {
+        let comparison = match &operators[0] {
+            Operator::Compare(comparison) => Some(*comparison),
+            Operator::Function(function, _) => Comparison::find(function.name),
+        };
+        let columns = operators.iter().zip(left.iter().zip(right));
+        if let Some(comparison) = comparison.filter(|found| found.is_ordering()) {
+            for (operator, (left, right)) in columns {
+                let result = self.operate(operator, left, right)?;
+                if result.is_null() || left != right {
+                    return Ok(result);
+                }
+            }
+            return Ok(Datum::Bool(comparison.holds(std::cmp::Ordering::Equal)));
+        }
+        let mut logic = Logic::new(comparison == Some(Comparison::NotEqual));
+        for (operator, (left, right)) in columns {
             if logic.add(&self.operate(operator, left, right)?) {
                 return Ok(Datum::Bool(logic.decisive));
             }
@@ -414,9 +428,9 @@ impl Evaluator<'_> {
 }
 
 /// Compares two values; NULL if one is NULL.
-fn compare(comparison: Comparison, left: &Datum, right: &Datum) -> Datum {
+fn compare(comparison: Comparison, left: &Datum, right: &Datum) -> Result<Datum, SqlError> {
     if left.is_null() || right.is_null() {
-        return Datum::Null;
+        return Ok(Datum::Null);
     }
-    Datum::Bool(comparison.holds(left.cmp(right)))
+    Ok(Datum::Bool(comparison.holds(left.try_cmp(right)?)))
 }

@@ -6,6 +6,7 @@
 pub(crate) mod aggregate;
 pub(crate) mod array;
 mod bytes;
+pub(crate) mod compare;
 mod datetime;
 mod format_datetime;
 mod format_number;
@@ -24,8 +25,6 @@ use std::collections::BTreeMap;
 
 use pyralog_types::{Datum, SqlError, SqlState};
 
-pub(crate) use self::quote::is_reserved;
-pub use self::quote::quote_identifier;
 pub(crate) use self::regex::RegexCache;
 use super::evaluate::Invocation;
 use super::signature::Evaluate;
@@ -184,6 +183,9 @@ fn variadic(
         return elements
             .map(|datum| (datum.clone(), element.clone()))
             .collect();
+    }
+    if invocation.types.is_spread {
+        return Vec::new();
     }
     let rest = rest.map(|(datum, sql_type)| (datum.clone(), sql_type.clone()));
     rest.collect()

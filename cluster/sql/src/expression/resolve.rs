@@ -98,6 +98,12 @@ impl Candidate {
             });
             fields.collect::<Option<_>>().map(SqlType::Row)
         };
+        if let Some(SqlType::Array(element)) = &result
+            && matches!(**element, SqlType::Array(_))
+        {
+            let message = format!("could not find array type for data type {element}");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+        }
         Ok(Resolved {
             signature: self.signature,
             arguments,
@@ -142,19 +148,22 @@ impl Bindings {
                 SqlType::AnyCompatible
                 | SqlType::AnyCompatibleArray
                 | SqlType::AnyCompatibleNonArray => compatible.push(found),
-                _ if bindings
-                    .element
-                    .as_ref()
-                    .is_some_and(|element| *element != found) =>
+                _ if bindings.element.as_ref().is_some_and(|element| {
+                    *element != found && !(element.is_row() && found.is_row())
+                }) =>
                 {
                     return None;
                 }
+                _ if found == SqlType::Record && bindings.element.is_some() => {}
                 _ => bindings.element = Some(found),
             }
         }
         if has_compatible {
             let common = common_type(&compatible).ok()?;
-            let converts = |input| can_convert(input, &common, CastContext::Implicit);
+            let converts = |input: &SqlType| {
+                input.is_row() && common.is_row()
+                    || can_convert(input, &common, CastContext::Implicit)
+            };
             if !compatible.iter().all(converts) {
                 return None;
             }
@@ -295,6 +304,47 @@ pub(crate) fn resolve_function(
     }
 }
 
+/// Chooses the overload for a call in which the last arguments have names. Returns it with the position of each
+/// argument. No built-in function has two overloads with the same names.
+pub(crate) fn resolve_named(
+    name: &str,
+    signatures: &'static [Signature],
+    names: &[Option<&str>],
+    inputs: &[SqlType],
+    is_spread: bool,
+) -> Result<(Resolved, Vec<usize>), SqlError> {
+    let arrange = |signature: &'static Signature| {
+        let declared = &signature.arguments;
+        let mut ordered = vec![None; declared.len()];
+        let mut positions = Vec::new();
+        for (index, (name, input)) in names.iter().zip(inputs).enumerate() {
+            let position = match name {
+                Some(name) => declared
+                    .iter()
+                    .position(|argument| argument.name == *name)?,
+                None => index,
+            };
+            if ordered.get_mut(position)?.replace(input.clone()).is_some() {
+                return None;
+            }
+            positions.push(position);
+        }
+        let ordered = ordered
+            .into_iter()
+            .zip(declared)
+            .map(|(input, argument)| input.or(argument.default.map(|_| SqlType::Unknown)));
+        let ordered: Vec<_> = ordered.collect::<Option<_>>()?;
+        let resolved =
+            resolve_function(name, std::slice::from_ref(signature), &ordered, is_spread).ok()?;
+        Some((resolved, positions))
+    };
+    signatures
+        .iter()
+        .filter(|signature| is_spread || !signature.is_variadic)
+        .find_map(arrange)
+        .ok_or_else(|| unknown_function(name, inputs))
+}
+
 fn call_text(name: &str, inputs: &[SqlType]) -> String {
     let inputs: Vec<_> = inputs.iter().map(ToString::to_string).collect();
     format!("{name}({})", inputs.join(", "))
@@ -339,6 +389,9 @@ pub(crate) fn resolve_operator(symbol: &str, inputs: &[SqlType]) -> Result<Resol
     };
     match choose(candidates, inputs) {
         Choice::Found(found) => found.resolve(inputs),
+        Choice::None if signatures.is_empty() && crate::builtin::has_operator(symbol) => {
+            Err(SqlError::unsupported(format!("operator {symbol}")))
+        }
         Choice::None => {
             let message = format!("operator does not exist: {}", text());
             let hint = "No operator matches the given name and argument types. \

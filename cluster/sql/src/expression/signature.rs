@@ -11,7 +11,10 @@ use pyralog_types::{Datum, SqlError};
 
 use super::convert::{CAST, CUT, FIT};
 use super::evaluate::Invocation;
-use super::functions::array::{ARRAY, DISTINCT, FIELD, GREATEST, LEAST, ROW, SLICE, SUBSCRIPT};
+use super::functions::array::{
+    ARRAY, DISTINCT, FIELD, GREATEST, LEAST, ROW, SLICE, STACK, SUBSCRIPT,
+};
+use super::functions::compare::ROW_ORDER;
 use super::functions::{self, aggregate::AggregateFunction, set::SetFunction};
 use crate::sql_type::SqlType;
 
@@ -69,8 +72,9 @@ pub(crate) const fn internal(name: &'static str, is_strict: bool, evaluate: Eval
 }
 
 /// Internal functions that the binder uses.
-const INTERNAL: [Function; 11] = [
-    ARRAY, CAST, CUT, DISTINCT, FIELD, FIT, GREATEST, LEAST, ROW, SLICE, SUBSCRIPT,
+const INTERNAL: [Function; 13] = [
+    ARRAY, CAST, CUT, DISTINCT, FIELD, FIT, GREATEST, LEAST, ROW, ROW_ORDER, SLICE, STACK,
+    SUBSCRIPT,
 ];
 
 /// Finds a scalar function or an operator by its name. All overloads of a name have the same code.

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::convert::new_text;
-use super::functions::{array, quote_identifier};
+use super::functions::array;
 use super::privilege;
+use super::quote_identifier;
 use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath};
 use crate::privilege::denied;
 use crate::session::Environment;
-use crate::sql_type::{SqlType, TypeModifier, TypeName, parse_type_name};
+use crate::sql_type::{NamedType, SqlType, TypeModifier, parse_type_name};
 
 type Outcome = Result<Datum, SqlError>;
 
@@ -404,8 +405,8 @@ fn reference(function: &str, arguments: &[Datum], environment: &Environment<'_>)
         }
         "regtype" => {
             let found = parse_type_name(&name).ok().and_then(|parsed| match parsed {
-                TypeName::Known(known, _) => catalog.type_id(&known),
-                TypeName::User(name, is_array) => {
+                NamedType::Known(known, _) => catalog.type_id(&known),
+                NamedType::User(name, is_array) => {
                     let found = catalog.find_type(&name, environment.search_path)?;
                     Some(if is_array { found.array_id } else { found.id })
                 }

@@ -151,6 +151,11 @@ impl Expression {
         }
     }
 
+    /// Reports whether the value uses a column of the row, or the result of a later plan node.
+    pub(crate) fn has_columns(&self) -> bool {
+        self.contains(&mut |part| matches!(part, Self::Column(_) | Self::Pending(_)))
+    }
+
     /// Reports whether the value does not depend on the row, so it can limit a scan.
     pub(crate) fn is_row_independent(&self) -> bool {
         !self.contains(&mut |part| {
@@ -171,9 +176,10 @@ impl Expression {
         !self.contains(&mut |part| part.own_volatility() != Volatility::Immutable)
     }
 
-    fn own_volatility(&self) -> Volatility {
+    pub(crate) fn own_volatility(&self) -> Volatility {
         match self {
             Self::Call(call) => call.function.volatility,
+            Self::Subquery(subquery) if subquery.is_volatile => Volatility::Volatile,
             Self::Quantified(quantified) => match &quantified.operator {
                 super::Operator::Function(function, _) => function.volatility,
                 super::Operator::Compare(_) => Volatility::Immutable,

@@ -1,32 +1,38 @@
 //! Binding of queries: from syntax trees to plans that follow them.
 
 mod from;
+mod function;
 mod group;
 mod history;
 mod name;
+mod order;
+mod recursion;
 mod relation;
+mod resolved;
 mod select;
+mod set_function;
 mod set_operation;
 mod with;
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Expr, ExprKind, Query, QueryBody, Select, SelectItem};
 use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
-use sqlparser::ast::{
-    Expr, Fetch, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query, SetExpr, Value,
-};
 
+use self::from::{Source, output_columns};
 pub(crate) use self::history::{CHANGE_COLUMN_COUNT, history_table_mut};
 pub(crate) use self::name::output_name;
 pub(crate) use self::relation::table_columns;
+pub(crate) use self::resolved::{ResolvedNames, resolve_names};
 pub(crate) use self::select::bind_columns;
+pub(crate) use self::set_function::project_sets;
 pub(crate) use self::with::CteScope;
-use super::plan::{Limit, Plan, Sort, SortKey, Values};
+use super::plan::{Plan, Values};
 use super::prepare::AssignmentTarget;
-use super::scope::{Level, Scope};
+use super::scope::{Level, Scope, ScopeRelation};
 use crate::catalog::{ColumnPosition, ObjectId};
 pub(super) use crate::expression::bind::too_complex;
-use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder, unsupported_syntax};
+use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder};
 use crate::expression::{CastContext, Expression, TypedExpression};
 use crate::position::Locate as _;
 use crate::sql_type::{SqlType, TypeModifier};
@@ -112,66 +118,48 @@ impl<'q> Context<'q> {
 
     /// Binds a query without its `WITH`.
     pub(crate) fn bind_body(&self, query: &Query) -> Result<BoundQuery, SqlError> {
-        if query.for_clause.is_some()
-            || !query.pipe_operators.is_empty()
-            || query.settings.is_some()
-        {
-            return Err(unsupported_syntax("this clause of a query"));
-        }
-        let order = order_expressions(query.order_by.as_ref())?;
-        let mut bound = match &*query.body {
-            SetExpr::Select(select) => self.bind_select(select, order)?,
-            body => {
-                let bound = self.bind_set(body)?;
-                self.sort_by_output(bound, order)?
+        match &query.body {
+            QueryBody::Select(select) => {
+                self.bind_select(self.bind_from(&select.from)?, select, query)
             }
-        };
-        self.add_limit(&mut bound, query)?;
-        Ok(bound)
-    }
-
-    /// Binds the operand of a set operation, or `VALUES`.
-    fn bind_set(&self, body: &SetExpr) -> Result<BoundQuery, SqlError> {
-        match body {
-            SetExpr::Select(select) => self.bind_select(select, &[]),
-            SetExpr::Query(query) => self.bind_query(query),
-            SetExpr::Values(values) => {
-                let rows = values.rows.iter().map(|row| row.as_slice());
-                self.bind_values(&rows.collect::<Vec<_>>())
-            }
-            SetExpr::SetOperation { .. } => self.bind_set_operations(body),
-            SetExpr::Table(table) => {
-                let name = table.table_name.clone().unwrap_or_default();
-                let name = match &table.schema_name {
-                    Some(schema) => format!("{schema}.{name}"),
-                    None => name,
+            QueryBody::Values(rows) if !has_order_or_limit(query) => self.bind_values(rows),
+            QueryBody::Values(rows) => {
+                let mut values = self.bind_values(rows)?;
+                values.finish_types(*self)?;
+                let relation = ScopeRelation::new("*VALUES*", output_columns(&values));
+                let all = SelectItem {
+                    expr: ExprKind::Wildcard(Vec::new()).into(),
+                    alias: None,
                 };
-                let statements = super::limits::parse(&format!("SELECT * FROM {name}"))?;
-                match statements.first() {
-                    Some(sqlparser::ast::Statement::Query(query)) => self.bind_query(query),
-                    _ => Err(unsupported_syntax("TABLE")),
-                }
+                let select = Select {
+                    items: vec![all],
+                    ..Select::default()
+                };
+                self.bind_select(Source::of_relation(values.plan, relation), &select, query)
             }
-            _ => Err(unsupported_syntax(
-                "a data-modifying statement within a query",
-            )),
+            QueryBody::SetOperation { .. } => self.bind_set_operations(query),
         }
     }
 
-    fn bind_values(&self, rows: &[&[Expr]]) -> Result<BoundQuery, SqlError> {
+    fn bind_values(&self, rows: &[Vec<Expr>]) -> Result<BoundQuery, SqlError> {
         let scope = self.empty_scope();
         self.with_binder(&scope, Clause::Values, |binder| {
-            let width = rows.first().map_or(0, |row| row.len());
-            let mut columns: Vec<Vec<TypedExpression>> = vec![Vec::new(); width];
-            for row in rows {
-                if row.len() != width {
+            let mut columns: Vec<Vec<TypedExpression>> = Vec::new();
+            for (index, row) in rows.iter().enumerate() {
+                let values = binder.bind_list(row)?;
+                if index == 0 {
+                    columns.resize(values.len(), Vec::new());
+                } else if values.len() != columns.len() {
                     let message = "VALUES lists must all be the same length";
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+                    return Err(
+                        SqlError::new(SqlState::SYNTAX_ERROR, message).at_expression(&row[0])
+                    );
                 }
-                for (column, value) in columns.iter_mut().zip(*row) {
-                    column.push(binder.bind(value)?);
+                for (column, value) in columns.iter_mut().zip(values) {
+                    column.push(value);
                 }
             }
+            let width = columns.len();
             let mut outputs = Vec::new();
             let mut values = vec![Vec::with_capacity(width); rows.len()];
             for (index, column) in columns.into_iter().enumerate() {
@@ -202,139 +190,11 @@ impl<'q> Context<'q> {
             })
         })
     }
-
-    /// Sorts by names or numbers of output columns, the only ones that a set operation allows.
-    fn sort_by_output(
-        &self,
-        mut bound: BoundQuery,
-        order: &[OrderByExpr],
-    ) -> Result<BoundQuery, SqlError> {
-        if order.is_empty() {
-            return Ok(bound);
-        }
-        bound.finish_types(*self)?;
-        let mut keys = Vec::new();
-        for key in order {
-            let column = name::find_output(&key.expr, &bound.columns, &[], "ORDER BY")?;
-            let column = column.ok_or_else(|| {
-                let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause";
-                let detail = "Only result column names can be used, not expressions or functions.";
-                SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail)
-            })?;
-            keys.push(SortKey::new(bound.column(column), key.options)?);
-        }
-        let sort = Sort {
-            input: bound.plan,
-            keys,
-            limit: None,
-        };
-        bound.plan = Plan::Sort(Arc::new(sort));
-        Ok(bound)
-    }
-
-    fn add_limit(&self, bound: &mut BoundQuery, query: &Query) -> Result<(), SqlError> {
-        let (mut limit, mut offset) = (None, None);
-        match &query.limit_clause {
-            None => {}
-            Some(LimitClause::LimitOffset {
-                limit: count,
-                offset: skipped,
-                ..
-            }) => {
-                limit = count.as_ref();
-                offset = skipped.as_ref().map(|offset| &offset.value);
-            }
-            Some(LimitClause::OffsetCommaLimit { .. }) => {
-                let message = "LIMIT #,# syntax is not supported";
-                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message)
-                    .with_hint("Use separate LIMIT and OFFSET clauses."));
-            }
-        }
-        let one = Expr::Value(Value::Number("1".into(), false).into());
-        let mut ties = None;
-        if let Some(Fetch {
-            with_ties,
-            percent,
-            quantity,
-        }) = &query.fetch
-        {
-            if *percent {
-                return Err(unsupported_syntax("FETCH … PERCENT"));
-            }
-            limit = Some(quantity.as_ref().unwrap_or(&one));
-            if *with_ties {
-                ties = Some(sort_keys(&bound.plan).ok_or_else(|| {
-                    let message = "WITH TIES cannot be specified without ORDER BY clause";
-                    SqlError::new(SqlState::SYNTAX_ERROR, message)
-                })?);
-            }
-        }
-        let limit = limit
-            .map(|limit| self.bind_count(limit, "LIMIT"))
-            .transpose()?;
-        let offset = offset
-            .map(|offset| self.bind_count(offset, "OFFSET"))
-            .transpose()?;
-        if limit.is_none() && offset.is_none() {
-            return Ok(());
-        }
-        let input = std::mem::replace(&mut bound.plan, Plan::one_row());
-        bound.plan = place_limit(input, |input| {
-            Plan::Limit(Arc::new(Limit {
-                input,
-                limit,
-                offset,
-                ties,
-            }))
-        });
-        Ok(())
-    }
-
-    fn bind_count(&self, count: &Expr, clause: &str) -> Result<Expression, SqlError> {
-        if matches!(count, Expr::Identifier(name) if name.value.eq_ignore_ascii_case("all")) {
-            return Ok(Expression::NULL);
-        }
-        let scope = self.empty_scope();
-        let bound = self.with_binder(&scope, Clause::Limit, |binder| {
-            let count = binder.bind(count)?;
-            let found = count.sql_type.clone();
-            let converted = binder.convert(count, &SqlType::Int8, CastContext::Assignment)?;
-            let converted = converted.ok_or_else(|| {
-                let message = format!("argument of {clause} must be type bigint, not type {found}");
-                SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-            })?;
-            Ok(converted.expression)
-        });
-        bound.map_err(|error| error.at_expression(count))
-    }
 }
 
-/// Returns the keys of the sort at the top of a plan.
-fn sort_keys(plan: &Plan) -> Option<Vec<SortKey>> {
-    match plan {
-        Plan::Sort(sort) => Some(sort.keys.clone()),
-        Plan::Project(project) => sort_keys(&project.input),
-        _ => None,
-    }
-}
-
-/// Puts a limit below the projection that removes hidden sort columns, next to the sort.
-fn place_limit(plan: Plan, limit: impl FnOnce(Plan) -> Plan) -> Plan {
-    match plan {
-        Plan::Project(project) if matches!(project.input, Plan::Sort(_)) => {
-            let project = Arc::unwrap_or_clone(project);
-            limit(project.input).project(project.expressions)
-        }
-        plan => limit(plan),
-    }
-}
-
-fn order_expressions(order: Option<&OrderBy>) -> Result<&[OrderByExpr], SqlError> {
-    match order.map(|order| &order.kind) {
-        None => Ok(&[]),
-        Some(OrderByKind::Expressions(order)) => Ok(order),
-        Some(OrderByKind::All(_)) => Err(unsupported_syntax("ORDER BY ALL")),
-    }
+/// Reports whether a query has `ORDER BY`, `LIMIT` or `OFFSET`.
+fn has_order_or_limit(query: &Query) -> bool {
+    !query.order.is_empty() || query.limit.is_some() || query.offset.is_some()
 }
 
 impl BoundQuery {
@@ -427,7 +287,11 @@ impl BoundQuery {
             return Ok(());
         }
         let mut modifiers = Vec::new();
-        match &mut self.plan {
+        let body = match &mut self.plan {
+            Plan::With(with) => &mut Arc::make_mut(with).body,
+            plan => plan,
+        };
+        match body {
             Plan::Project(project) => {
                 let project = Arc::make_mut(project);
                 for (index, target) in types.iter().enumerate() {

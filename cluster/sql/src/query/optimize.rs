@@ -198,7 +198,17 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
         }
         Plan::Limit(node) => {
             let mut node: Limit = Arc::unwrap_or_clone(node);
-            if let (Plan::Sort(sort), None, None) = (&mut node.input, &node.offset, &node.ties) {
+            let below = match &mut node.input {
+                Plan::Project(project) => &mut Arc::make_mut(project).input,
+                input => input,
+            };
+            // The sort evaluates the limit a second time.
+            if let (Plan::Sort(sort), None, None) = (below, &node.offset, &node.ties)
+                && node
+                    .limit
+                    .as_ref()
+                    .is_some_and(Expression::is_row_independent)
+            {
                 Arc::make_mut(sort).limit.clone_from(&node.limit);
             }
             node.input = push(node.input, Vec::new());
@@ -243,7 +253,7 @@ fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan 
     let (mut below, above): (Vec<_>, Vec<_>) = conditions.into_iter().partition(|condition| {
         let mut has_column = false;
         condition.for_each_column(&mut |_| has_column = true);
-        has_column && uses_only(condition, is_key)
+        has_column && uses_only(condition, is_key) && is_movable(condition, &node.keys)
     });
     for condition in &mut below {
         condition.substitute_columns(&|column| node.keys[column].clone());

@@ -3,10 +3,11 @@
 //! Each plan node takes rows from others and returns rows. An expression of a plan node refers to the columns
 //! of its input by their index. Plan nodes are shared, so an execution copies nothing.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+pub(crate) use pyralog_parser::ast::SetOperator;
+use pyralog_parser::ast::SortBy;
 use pyralog_types::{Datum, SqlError};
-use sqlparser::ast::OrderByOptions;
 
 use super::explain::ExplainOptions;
 use crate::catalog::{Index, Table};
@@ -187,6 +188,8 @@ pub struct CteScan {
 pub struct With {
     pub(crate) ctes: Vec<Cte>,
     pub(crate) body: Plan,
+    /// Subqueries that read the queries, as the first execution has found them.
+    pub(crate) readers: OnceLock<Vec<Arc<Plan>>>,
 }
 
 /// `WITH` query.
@@ -295,14 +298,6 @@ pub struct Limit {
     pub(crate) ties: Option<Vec<SortKey>>,
 }
 
-/// Combination of the rows of two queries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SetOperator {
-    Union,
-    Intersect,
-    Except,
-}
-
 /// `UNION`, `INTERSECT` or `EXCEPT`.
 #[derive(Clone, Debug)]
 pub struct SetOperation {
@@ -346,22 +341,13 @@ impl SetOperation {
 
 impl SortKey {
     /// Creates a key from `ASC`, `DESC` and `NULLS FIRST`.
-    pub(crate) fn new(value: TypedExpression, options: OrderByOptions) -> Result<Self, SqlError> {
-        if value.sql_type == SqlType::Json {
-            let message = format!(
-                "could not identify an ordering operator for type {}",
-                value.sql_type
-            );
-            return Err(SqlError::new(
-                pyralog_types::SqlState::UNDEFINED_FUNCTION,
-                message,
-            ));
-        }
-        let is_descending = options.asc == Some(false);
+    pub(crate) fn new(value: TypedExpression, syntax: &SortBy) -> Result<Self, SqlError> {
+        value.sql_type.check_ordering()?;
+        let is_descending = syntax.is_descending;
         Ok(Self {
             value,
             is_descending,
-            has_nulls_first: options.nulls_first.unwrap_or(is_descending),
+            has_nulls_first: syntax.nulls_first.unwrap_or(is_descending),
         })
     }
 
@@ -407,6 +393,38 @@ impl Plan {
         Self::Project(Arc::new(Project {
             input: self,
             expressions,
+        }))
+    }
+
+    pub(crate) fn sort(self, keys: &[SortKey]) -> Self {
+        if keys.is_empty() {
+            return self;
+        }
+        Self::Sort(Arc::new(Sort {
+            input: self,
+            keys: keys.to_vec(),
+            limit: None,
+        }))
+    }
+
+    /// Adds columns behind the others.
+    pub(crate) fn append_columns(self, expressions: Vec<Expression>) -> Self {
+        if expressions.is_empty() {
+            return self;
+        }
+        let columns = (0..self.width()).map(Expression::Column);
+        self.project(columns.chain(expressions).collect())
+    }
+
+    /// Starts `WITH` queries before the plan.
+    pub(crate) fn with_ctes(self, ctes: Vec<Cte>) -> Self {
+        if ctes.is_empty() {
+            return self;
+        }
+        Self::With(Arc::new(With {
+            ctes,
+            body: self,
+            readers: OnceLock::new(),
         }))
     }
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Expr, Query};
+use pyralog_parser::parse_query;
 use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::{Expr, Query, Statement};
 
 use super::bind::{BoundQuery, Context};
 use super::budget::Limits;
@@ -93,14 +94,7 @@ pub fn prepare(
     parameters: &[SqlType],
     environment: &Environment<'_>,
 ) -> Result<Prepared, SqlError> {
-    match super::limits::parse(text)?.as_slice() {
-        [Statement::Query(query)] => prepare_query(query, parameters, environment),
-        [_] => Err(SqlError::unsupported("this statement in a query")),
-        _ => {
-            let message = "cannot insert multiple commands into a prepared statement";
-            Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
-        }
-    }
+    prepare_query(&*parse_query(text)?, parameters, environment)
 }
 
 /// Prepares a query from its syntax tree.
@@ -120,7 +114,7 @@ pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepar
         ..*environment
     };
     environment.session.charge_binding(&view.query)?;
-    let query = crate::syntax::parse_query(&view.query)?;
+    let query = parse_query(&view.query)?;
     let binder = Binder::of_definition(&environment);
     prepare_with(&query, binder, BoundQuery::finish_types)
 }
@@ -423,12 +417,7 @@ pub fn bind_expression(
             is_system: false,
         });
     let columns: Vec<_> = columns.collect();
-    let relation = ScopeRelation {
-        name: "".into(),
-        schema: None,
-        columns: columns.clone(),
-        table: None,
-    };
+    let relation = ScopeRelation::new("", columns.clone());
     let scope = Scope {
         relations: &[relation],
         columns: &columns,

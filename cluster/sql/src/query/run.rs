@@ -182,6 +182,12 @@ impl Run {
         self.rows.borrow().get(&address(plan)).cloned()
     }
 
+    /// Drops the cached result of a subquery.
+    pub(super) fn invalidate(&self, plan: &Arc<Plan>) {
+        self.values.borrow_mut().remove(&address(plan));
+        self.rows.borrow_mut().remove(&address(plan));
+    }
+
     /// Runs a subquery without outer columns and keeps its rows.
     pub(crate) fn cache_rows(
         &self,

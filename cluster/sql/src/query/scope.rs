@@ -4,13 +4,13 @@
 //! [`Level`], which notes the outer values that it uses: they become the row behind
 //! [`Expression::Outer`] when it runs.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use pyralog_types::{SqlError, SqlState, StatementPart};
 
 use super::bind::CteScope;
-use crate::catalog::{ColumnPosition, ObjectId, Table};
+use crate::catalog::{ColumnPosition, Name, ObjectId, Table};
 use crate::expression::{Expression, ExpressionBinder, TypedExpression};
 use crate::sql_type::{Field, SqlType};
 
@@ -33,6 +33,10 @@ pub(crate) struct ScopeRelation {
     pub(crate) schema: Option<Arc<str>>,
     pub(crate) columns: Vec<ScopeColumn>,
     pub(crate) table: Option<Arc<Table>>,
+    /// Column that is NULL only if an outer join found no row of the relation.
+    pub(crate) presence: Option<usize>,
+    /// Set for a function with a plain value, which the name of the relation means too.
+    pub(crate) is_scalar: bool,
 }
 
 /// Relations and columns of a query.
@@ -49,6 +53,8 @@ pub(crate) struct Scope<'p> {
 pub(crate) struct Level<'p> {
     scope: &'p Scope<'p>,
     captures: RefCell<Vec<Expression>>,
+    /// Set while the relations are earlier items of a `FROM` that only `LATERAL` can name.
+    pub(super) is_hidden: Cell<bool>,
 }
 
 impl<'p> Level<'p> {
@@ -56,6 +62,7 @@ impl<'p> Level<'p> {
         Self {
             scope,
             captures: RefCell::default(),
+            is_hidden: Cell::new(false),
         }
     }
 
@@ -83,102 +90,225 @@ impl<'p> Level<'p> {
     }
 }
 
-fn unknown_column(qualifier: &[String], name: &str) -> SqlError {
+/// Columns of PostgreSQL's storage, which rows do not have here.
+const STORAGE_COLUMNS: [&str; 5] = ["cmax", "cmin", "ctid", "xmax", "xmin"];
+
+fn unknown_column(qualifier: &[Name], name: &str, is_table: bool) -> SqlError {
+    if is_table && STORAGE_COLUMNS.contains(&name) {
+        return SqlError::unsupported(format!("system column \"{name}\""));
+    }
     let message = match qualifier.last() {
         Some(relation) => format!("column {relation}.{name} does not exist"),
         None => format!("column \"{name}\" does not exist"),
     };
-    let relation = qualifier.last().map_or("", String::as_str);
+    let relation = qualifier.last().map_or("", |relation| relation);
     SqlError::new(SqlState::UNDEFINED_COLUMN, message)
         .about(StatementPart::Column(relation.into(), name.into()))
 }
 
+/// Returns the only column of a name.
+fn column_named<'c>(
+    columns: &'c [ScopeColumn],
+    name: &str,
+) -> Result<Option<&'c ScopeColumn>, SqlError> {
+    let mut found = columns.iter().filter(|column| *column.name == *name);
+    let first = found.next();
+    if found.next().is_some() {
+        let message = format!("column reference \"{name}\" is ambiguous");
+        return Err(SqlError::new(SqlState::AMBIGUOUS_COLUMN, message));
+    }
+    Ok(first)
+}
+
 impl ScopeRelation {
+    /// Creates a relation that is no table.
+    pub(crate) fn new(name: &str, columns: Vec<ScopeColumn>) -> Self {
+        Self {
+            name: name.into(),
+            schema: None,
+            columns,
+            table: None,
+            presence: None,
+            is_scalar: false,
+        }
+    }
+
     /// Reports whether `qualifier`, such as `schema.table`, means the relation.
-    pub(crate) fn is_named(&self, qualifier: &[String]) -> bool {
+    pub(crate) fn is_named(&self, qualifier: &[Name]) -> bool {
         match qualifier {
             [name] => **name == *self.name,
-            [.., schema, name] => {
-                let is_same = |own: &Arc<str>| **own == **schema;
-                **name == *self.name && self.schema.as_ref().is_some_and(is_same)
-            }
+            [.., schema, name] => **name == *self.name && self.schema.as_deref() == Some(&**schema),
             [] => false,
         }
     }
-}
 
-impl Scope<'_> {
-    /// Finds a column, here or in an outer query.
-    pub(crate) fn find_column(
-        &self,
-        qualifier: &[String],
-        name: &str,
-    ) -> Result<TypedExpression, SqlError> {
-        let ambiguous = || {
-            let message = format!("column reference \"{name}\" is ambiguous");
-            SqlError::new(SqlState::AMBIGUOUS_COLUMN, message)
-        };
-        let error = if qualifier.is_empty() {
-            let mut found = self.columns.iter().filter(|column| *column.name == *name);
-            match (found.next(), found.next()) {
-                (Some(_), Some(_)) => return Err(ambiguous()),
-                (Some(found), None) => return Ok(found.value.clone()),
-                _ => unknown_column(qualifier, name),
-            }
-        } else {
-            let mut relations = self.relations.iter();
-            if let Some(relation) = relations.find(|relation| relation.is_named(qualifier)) {
-                let mut found = relation
-                    .columns
-                    .iter()
-                    .filter(|column| *column.name == *name);
-                return match (found.next(), found.next()) {
-                    (Some(_), Some(_)) => Err(ambiguous()),
-                    (Some(found), None) => Ok(found.value.clone()),
-                    _ => Err(unknown_column(qualifier, name)),
-                };
-            }
-            let relation = qualifier.last().map_or("", String::as_str);
-            let message = format!("missing FROM-clause entry for table \"{relation}\"");
-            SqlError::new(SqlState::UNDEFINED_TABLE, message)
-        };
-        let Some(parent) = self.parent else {
-            return Err(error);
-        };
-        match parent.scope.find_column(qualifier, name) {
-            Ok(found) => Ok(parent.capture(found)),
-            Err(outer) if outer.state() == SqlState::AMBIGUOUS_COLUMN => Err(outer),
-            Err(_) => Err(error),
+    /// Returns the whole row as a value.
+    fn row(&self) -> TypedExpression {
+        if self.is_scalar {
+            return self.columns[0].value.clone();
         }
-    }
-
-    /// Returns the name of the relation that has a column, here or in an outer query.
-    pub(crate) fn relation_of(&self, qualifier: &[String], name: &str) -> Option<Arc<str>> {
-        let mut relations = self.relations.iter().filter(|relation| {
-            let mut columns = relation.columns.iter();
-            (qualifier.is_empty() || relation.is_named(qualifier))
-                && columns.any(|column| *column.name == *name)
-        });
-        match relations.next() {
-            Some(found) => Some(Arc::clone(&found.name)),
-            None => self.parent?.scope.relation_of(qualifier, name),
-        }
-    }
-
-    /// Finds a relation whose whole row is used as a value.
-    pub(crate) fn find_row(&self, names: &[String]) -> Option<TypedExpression> {
-        let mut relations = self.relations.iter();
-        let Some(relation) = relations.find(|relation| relation.is_named(names)) else {
-            let parent = self.parent?;
-            return Some(parent.capture(parent.scope.find_row(names)?));
-        };
-        let columns = relation.columns.iter().filter(|column| !column.is_system);
+        let columns = self.columns.iter().filter(|column| !column.is_system);
         let fields = columns.clone().map(|column| Field {
-            name: Arc::clone(&column.name),
+            // Aliases do not change the row type of a table.
+            name: match (&self.table, column.source) {
+                (Some(table), Some((_, position))) => {
+                    (&*table.columns[position.to_index()].name).into()
+                }
+                _ => Arc::clone(&column.name),
+            },
             field_type: column.value.sql_type.clone(),
         });
         let row_type = SqlType::Row(fields.collect());
         let values = columns.map(|column| column.value.clone()).collect();
-        Some(ExpressionBinder::row_of(values, row_type))
+        let mut row = ExpressionBinder::row_of(values, row_type);
+        if let Some(presence) = self.presence {
+            let is_missing = Expression::IsNull(Box::new(Expression::Column(presence)));
+            row.expression = Expression::Case(
+                vec![(is_missing, Expression::NULL)],
+                Box::new(row.expression),
+            );
+        }
+        row
+    }
+}
+
+impl<'p> Scope<'p> {
+    /// Returns the outer levels, from the nearest one.
+    pub(super) fn levels(&self) -> impl Iterator<Item = &'p Level<'p>> + use<'p> {
+        std::iter::successors(self.parent, |level| level.scope.parent)
+    }
+
+    /// Returns this scope and the outer ones whose names it sees, each with its distance.
+    pub(super) fn visible(&self) -> impl Iterator<Item = (usize, Scope<'p>)> + use<'p> {
+        let outer = (1..)
+            .zip(self.levels())
+            .filter(|(_, level)| !level.is_hidden.get());
+        std::iter::once((0, *self)).chain(outer.map(|(distance, level)| (distance, *level.scope)))
+    }
+
+    /// Passes a value from the scope at a distance down to this one.
+    fn capture(&self, distance: usize, value: TypedExpression) -> TypedExpression {
+        match self.parent {
+            Some(parent) if distance > 0 => {
+                parent.capture(parent.scope.capture(distance - 1, value))
+            }
+            _ => value,
+        }
+    }
+
+    /// Finds a relation, with the distance of its scope.
+    fn locate_relation(&self, qualifier: &[Name]) -> Result<(usize, &'p ScopeRelation), SqlError> {
+        let name = qualifier.last().map_or("", |name| name);
+        for (distance, scope) in self.visible() {
+            let mut found = scope
+                .relations
+                .iter()
+                .filter(|relation| relation.is_named(qualifier));
+            match (found.next(), found.next()) {
+                (Some(relation), None) => return Ok((distance, relation)),
+                (Some(_), Some(_)) => {
+                    let message = format!("table reference \"{name}\" is ambiguous");
+                    return Err(SqlError::new(SqlState::AMBIGUOUS_ALIAS, message));
+                }
+                (None, _) => {}
+            }
+        }
+        let message = format!("missing FROM-clause entry for table \"{name}\"");
+        Err(SqlError::new(SqlState::UNDEFINED_TABLE, message))
+    }
+
+    /// Finds a column, with the distance of its scope.
+    pub(super) fn locate_column(
+        &self,
+        qualifier: &[Name],
+        name: &str,
+    ) -> Result<(usize, &'p ScopeColumn), SqlError> {
+        if !qualifier.is_empty() {
+            let (distance, relation) = self.locate_relation(qualifier)?;
+            let column = column_named(&relation.columns, name)?
+                .ok_or_else(|| unknown_column(qualifier, name, relation.table.is_some()))?;
+            return Ok((distance, column));
+        }
+        for (distance, scope) in self.visible() {
+            if let Some(column) = column_named(scope.columns, name)? {
+                return Ok((distance, column));
+            }
+        }
+        let has_table = self
+            .relations
+            .iter()
+            .any(|relation| relation.table.is_some());
+        Err(unknown_column(qualifier, name, has_table))
+    }
+
+    /// Finds the columns of `*` or `qualifier.*`, with the distance of their scope.
+    pub(super) fn locate_columns(
+        &self,
+        qualifier: &[Name],
+    ) -> Result<(usize, Vec<&'p ScopeColumn>), SqlError> {
+        let (distance, columns) = if !qualifier.is_empty() {
+            let (distance, relation) = self.locate_relation(qualifier)?;
+            (distance, relation.columns.as_slice())
+        } else if self.relations.is_empty() {
+            let message = "SELECT * with no tables specified is not valid";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        } else {
+            (0, self.columns)
+        };
+        Ok((
+            distance,
+            columns.iter().filter(|column| !column.is_system).collect(),
+        ))
+    }
+
+    /// Finds a column, here or in an outer query.
+    pub(crate) fn find_column(
+        &self,
+        qualifier: &[Name],
+        name: &str,
+    ) -> Result<TypedExpression, SqlError> {
+        let (distance, column) = self.locate_column(qualifier, name)?;
+        Ok(self.capture(distance, column.value.clone()))
+    }
+
+    /// Finds the columns of `*` or `qualifier.*`, here or in an outer query.
+    pub(crate) fn find_columns(&self, qualifier: &[Name]) -> Result<Vec<ScopeColumn>, SqlError> {
+        let (distance, columns) = self.locate_columns(qualifier)?;
+        let columns = columns.into_iter().cloned().map(|column| ScopeColumn {
+            value: self.capture(distance, column.value),
+            ..column
+        });
+        Ok(columns.collect())
+    }
+
+    /// Returns a qualifier with which the name of a column means it; an empty one only if no other does.
+    pub(super) fn qualifier_of(&self, distance: usize, column: &ScopeColumn) -> Option<Vec<Name>> {
+        let (_, scope) = self.visible().find(|(found, _)| *found == distance)?;
+        let is_same = |other: &ScopeColumn| other.value.expression == column.value.expression;
+        let owners = scope
+            .relations
+            .iter()
+            .filter(|relation| relation.columns.iter().any(is_same));
+        let qualifiers = owners.flat_map(|relation| {
+            let name = Name::new(&relation.name).ok();
+            let schema = relation
+                .schema
+                .as_ref()
+                .and_then(|schema| Name::new(schema).ok());
+            [
+                Vec::from_iter(name.clone()),
+                schema.into_iter().chain(name).collect(),
+            ]
+        });
+        qualifiers.chain([Vec::new()]).find(|qualifier| {
+            self.locate_column(qualifier, &column.name)
+                .is_ok_and(|(found, other)| found == distance && is_same(other))
+        })
+    }
+
+    /// Finds a relation whose whole row is used as a value.
+    pub(crate) fn find_row(&self, names: &[Name]) -> Option<TypedExpression> {
+        let (distance, relation) = self.locate_relation(names).ok()?;
+        Some(self.capture(distance, relation.row()))
     }
 }

@@ -3,6 +3,7 @@
 //! The length of a transaction bounds all lists.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+pub use pyralog_parser::ast::SchemaChanges;
 use pyralog_primitives::{LeafCount, LeafIndex};
 
 use super::private::{EncryptedValue, ReaderKey};
@@ -21,15 +22,6 @@ pub enum SharedCommand {
     Commit(Commit),
     /// Sets the key to which others encrypt private columns for the sender.
     PublishKey(ReaderKey),
-}
-
-/// Rule for changes of the schema, the members and the privileges.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum SchemaChanges {
-    /// More than half of the owners must send the same change.
-    ByVote,
-    /// Changes need no vote, only the usual privileges.
-    ByOwner,
 }
 
 /// Changes of an SQL transaction, with the conditions under which it may commit.

@@ -34,7 +34,6 @@ use super::state::{
 use crate::catalog::{Catalog, ColumnPosition, Name, ObjectId, Privileges, SearchPath, Table};
 use crate::ddl::{load_catalog, schema_key};
 use crate::query::Run;
-use crate::query::limits::check_depth;
 use crate::session::{Environment, NoSystemRelations, Session};
 use crate::stack::with_depth;
 use crate::write::{Origin, TableRules, WriteSet, Writer, check_deferred};
@@ -480,11 +479,16 @@ impl<'a> Transaction<'a> {
             session: &session,
             system: &NoSystemRelations,
         };
-        check_depth(&definition.text, DEFINITION_DEPTH_MAX)?;
         let not_one = || invalid("a definition must be exactly one DDL statement");
         let [syntax] =
             <[_; 1]>::try_from(parse_statements(&definition.text)?).map_err(|_| not_one())?;
         syntax.text.as_ref().ok_or_else(not_one)?;
+        if syntax.depth > DEFINITION_DEPTH_MAX {
+            let message = format!(
+                "a definition in a shared database has at most {DEFINITION_DEPTH_MAX} levels"
+            );
+            return Err(SqlError::new(SqlState::TOO_COMPLEX, message));
+        }
         let statement = prepare_statement(&syntax, &[], &environment)?;
         debug_assert!(matches!(statement.kind(), StatementKind::Definition));
         crate::execute(

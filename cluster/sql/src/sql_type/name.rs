@@ -1,13 +1,18 @@
 //! Names of types in SQL: `character varying(10)`, `pg_catalog.int4[]`, `"char"`.
 
+use std::sync::Arc;
+
+use pyralog_parser::ast::TypeName;
 use pyralog_types::{CharacterLimit, NumericModifier, SecondsPrecision, SqlError, SqlState};
 
 use super::{SqlType, TypeModifier};
-use crate::catalog::{Name, ObjectName};
+use crate::builtin;
+use crate::catalog::{Catalog, ObjectName, SearchPath};
+use crate::position::Locate as _;
 
 /// Type that a name means.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum TypeName {
+pub(crate) enum NamedType {
     /// Built-in type, or an array of one.
     Known(SqlType, TypeModifier),
     /// Type to look up in the catalogue, and whether an array of it is meant.
@@ -15,127 +20,70 @@ pub(crate) enum TypeName {
 }
 
 /// Parses the name of a type.
-pub(crate) fn parse_type_name(text: &str) -> Result<TypeName, SqlError> {
-    let syntax = || {
-        SqlError::new(
-            SqlState::SYNTAX_ERROR,
-            format!("invalid type name \"{text}\""),
-        )
+pub(crate) fn parse_type_name(text: &str) -> Result<NamedType, SqlError> {
+    resolve_type_name(&pyralog_parser::parse_type_name(text)?)
+}
+
+/// Resolves the name of a type as far as that needs no catalogue.
+pub(crate) fn resolve_type_name(type_name: &TypeName) -> Result<NamedType, SqlError> {
+    let TypeName {
+        name,
+        modifiers,
+        is_array,
+        position,
+    } = type_name;
+    let is_system = matches!(name.schema.as_deref(), None | Some("pg_catalog"));
+    let Some(known) = SqlType::from_type_name(&name.name).filter(|_| is_system) else {
+        return Ok(NamedType::User(name.clone(), *is_array));
     };
-    let (mut rest, mut is_array) = (text.trim(), false);
-    while let Some(element) = rest.strip_suffix(']') {
-        let element = element.trim_end_matches(|next: char| next.is_ascii_digit());
-        rest = element.strip_suffix('[').ok_or_else(syntax)?.trim_end();
-        is_array = true;
+    let modifier = type_modifier(&known, modifiers).map_err(|error| error.at(*position))?;
+    if !is_array {
+        return Ok(NamedType::Known(known, modifier));
     }
-    let (schema, name) = split_schema(rest);
-    let is_system = schema
-        .as_deref()
-        .is_none_or(|schema| schema == "pg_catalog");
-    if let Some(quoted) = name
-        .strip_prefix('"')
-        .and_then(|name| name.strip_suffix('"'))
-    {
-        if let Some(known) = SqlType::from_type_name(quoted).filter(|_| is_system) {
-            return Ok(known_type(known, TypeModifier::NONE, is_array));
-        }
-        return user_type(schema.as_deref(), &quoted.replace("\"\"", "\""), is_array);
+    let array = SqlType::from_type_name(&format!("_{}", name.name));
+    Ok(NamedType::Known(
+        array.ok_or_else(|| unknown_type(type_name))?,
+        modifier,
+    ))
+}
+
+/// Finds the type that a name means.
+pub(crate) fn find_type(
+    type_name: &TypeName,
+    catalog: &Catalog,
+    path: &SearchPath,
+) -> Result<(SqlType, TypeModifier), SqlError> {
+    let (name, is_array) = match resolve_type_name(type_name)? {
+        NamedType::Known(known, modifier) => return Ok((known, modifier)),
+        NamedType::User(name, is_array) => (name, is_array),
+    };
+    let locate = |error: SqlError| error.at(type_name.position);
+    let schema = name.schema.as_deref();
+    if matches!(schema, None | Some("pg_catalog")) && builtin::has_type(&name.name) {
+        return Err(locate(SqlError::unsupported(format!("type {}", name.name))));
     }
-    let (words, numbers) = split_numbers(&name).ok_or_else(syntax)?;
-    match find_builtin(&words, &numbers).filter(|_| is_system) {
-        Some(found) => {
-            let (known, modifier) = found?;
-            Ok(known_type(known, modifier, is_array))
+    let Some(found) = catalog.find_type(&name, path) else {
+        builtin::check_schema(schema, catalog).map_err(locate)?;
+        if catalog.find_relation(&name, path).is_some() {
+            return Err(locate(SqlError::unsupported(format!(
+                "the row type of relation \"{name}\""
+            ))));
         }
-        None => user_type(schema.as_deref(), &words, is_array),
-    }
-}
-
-fn known_type(known: SqlType, modifier: TypeModifier, is_array: bool) -> TypeName {
-    let known = if is_array { known.array_of() } else { known };
-    TypeName::Known(known, modifier)
-}
-
-fn user_type(schema: Option<&str>, name: &str, is_array: bool) -> Result<TypeName, SqlError> {
-    let unknown = |_| {
-        let message = format!("type \"{name}\" does not exist");
-        SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+        return Err(unknown_type(type_name));
     };
-    let schema = schema.map(Name::new).transpose().map_err(unknown)?;
-    let name = Name::truncated(name).map_err(unknown)?;
-    Ok(TypeName::User(ObjectName { schema, name }, is_array))
+    let found = SqlType::Enum(Arc::clone(&found.definition));
+    let modifier = type_modifier(&found, &type_name.modifiers).map_err(locate)?;
+    Ok((if is_array { found.array_of() } else { found }, modifier))
 }
 
-/// Splits `schema.` off. A quoted name keeps its quotes.
-fn split_schema(text: &str) -> (Option<String>, String) {
-    let lower = |part: &str| {
-        if part.starts_with('"') {
-            part.to_owned()
-        } else {
-            part.to_lowercase()
-        }
-    };
-    let mut is_quoted = false;
-    let point = text.char_indices().rfind(|(_, next)| {
-        is_quoted ^= *next == '"';
-        *next == '.' && !is_quoted
-    });
-    match point {
-        Some((point, _)) => {
-            let schema = lower(&text[..point]).replace('"', "");
-            (Some(schema), lower(&text[point + 1..]))
-        }
-        None => (None, lower(text)),
-    }
+fn unknown_type(type_name: &TypeName) -> SqlError {
+    let brackets = if type_name.is_array { "[]" } else { "" };
+    let message = format!("type \"{}{brackets}\" does not exist", type_name.name);
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(type_name.position)
 }
 
-/// Splits `character varying(10)` into its words and numbers. Words may follow the numbers.
-fn split_numbers(text: &str) -> Option<(String, Vec<i32>)> {
-    let Some((before, after)) = text.split_once('(') else {
-        return Some((words(text), Vec::new()));
-    };
-    let (numbers, after) = after.split_once(')')?;
-    let numbers = numbers.split(',').map(|number| number.trim().parse());
-    let numbers = numbers.collect::<Result<_, _>>().ok()?;
-    Some((words(&format!("{before} {after}")), numbers))
-}
-
-/// Returns the text with single spaces.
-fn words(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-fn find_builtin(words: &str, numbers: &[i32]) -> Option<Result<(SqlType, TypeModifier), SqlError>> {
-    let known = match words {
-        "int" | "integer" => SqlType::Int4,
-        "smallint" => SqlType::Int2,
-        "bigint" => SqlType::Int8,
-        "real" => SqlType::Float4,
-        "double precision" => SqlType::Float8,
-        "float" => match numbers.first() {
-            Some(1..=24) => return Some(Ok((SqlType::Float4, TypeModifier::NONE))),
-            _ => return Some(Ok((SqlType::Float8, TypeModifier::NONE))),
-        },
-        "decimal" | "dec" => SqlType::Numeric,
-        "boolean" => SqlType::Bool,
-        "character varying" | "char varying" | "nchar varying" | "national character varying" => {
-            SqlType::Varchar
-        }
-        "character" | "char" | "nchar" | "national character" => {
-            let length = numbers.first().copied().unwrap_or(1);
-            return Some(modifier(&SqlType::Char, &[length]).map(|found| (SqlType::Char, found)));
-        }
-        "time without time zone" => SqlType::Time,
-        "timestamp without time zone" => SqlType::Timestamp,
-        "timestamp with time zone" => SqlType::Timestamptz,
-        _ if words.starts_with("interval ") => SqlType::Interval,
-        _ => SqlType::from_type_name(words)?,
-    };
-    let modifier = modifier(&known, numbers);
-    Some(modifier.map(|modifier| (known, modifier)))
-}
-
-fn modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> {
+/// Checks and encodes the numbers behind the name of a type.
+pub(crate) fn type_modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> {
     let column_type = match (known, numbers) {
         (_, []) | (SqlType::Interval, _) => return Ok(TypeModifier::NONE),
         (SqlType::Char | SqlType::Varchar, [length]) => {
@@ -154,7 +102,7 @@ fn modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> 
             })?;
             pyralog_types::ColumnType::Varchar(Some(limit))
         }
-        (SqlType::Numeric, [precision, scale @ ..]) => {
+        (SqlType::Numeric, [precision, scale @ ..]) if scale.len() <= 1 => {
             let scale = scale.first().copied().unwrap_or(0);
             let found = u16::try_from(*precision)
                 .ok()
@@ -169,11 +117,23 @@ fn modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> 
             })?;
             pyralog_types::ColumnType::Numeric(Some(found))
         }
-        (SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz, [digits]) => {
+        (SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz, [digits @ 0..=i32::MAX]) => {
             // PostgreSQL warns about larger precisions and uses 6.
             let digits = u8::try_from(*digits).map_or(6, |digits| digits.min(6));
             pyralog_types::ColumnType::Time(SecondsPrecision::new(digits))
         }
+        (
+            SqlType::Char
+            | SqlType::Varchar
+            | SqlType::Numeric
+            | SqlType::Time
+            | SqlType::Timestamp
+            | SqlType::Timestamptz,
+            _,
+        ) => {
+            return Err(SqlError::parameter("invalid type modifier"));
+        }
+        (SqlType::Array(element), _) => return type_modifier(element, numbers),
         _ => {
             let message = format!(
                 "type modifier is not allowed for type \"{}\"",
@@ -192,8 +152,8 @@ mod tests {
     #[test]
     fn type_names_are_those_of_postgresql() {
         let known = |text: &str| match parse_type_name(text).unwrap() {
-            TypeName::Known(known, modifier) => (known.to_string(), modifier.get()),
-            TypeName::User(name, _) => panic!("{name} is unknown"),
+            NamedType::Known(known, modifier) => (known.to_string(), modifier.get()),
+            NamedType::User(name, _) => panic!("{name} is unknown"),
         };
         for (text, name, modifier) in [
             ("INT", "integer", -1),
@@ -211,7 +171,7 @@ mod tests {
             assert_eq!(known(text), (name.to_owned(), modifier), "{text}");
         }
         let user = parse_type_name("app.\"My Type\"[]").unwrap();
-        let TypeName::User(name, true) = user else {
+        let NamedType::User(name, true) = user else {
             panic!("{user:?}");
         };
         assert_eq!(name.to_string(), "app.My Type");

@@ -4,35 +4,37 @@
 //! target first, and then the new values. `RETURNING` and `DO UPDATE` see rows of the same form, in
 //! which the target has its new values.
 
+mod assignment;
 mod erase;
 mod insert;
 mod returning;
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{
+    Alias, Assignment, Delete, Expr, FromItem, FromSource, Located, LockWait, Query, SelectItem,
+    Update, Write, WriteCommand,
+};
+use pyralog_parser::visit::{self, Visit};
 use pyralog_types::command::ErasedContent;
 use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::{Expr, NonBlock, Query, TableWithJoins, Visit, Visitor, With};
 
-use self::erase::{bind_column_erasure, bind_versions};
+use self::assignment::bind_assignments;
+use self::erase::bind_erasure;
 pub(super) use self::insert::{Arbiter, BoundConflict, BoundInsert};
 pub(super) use self::returning::{BoundReturning, has_subquery};
 use super::rules::TableRules;
 use crate::catalog::{Generation, Name, ObjectName, Privileges, Relation, Table};
+use crate::expression::Expression;
 use crate::expression::bind::{Binder, Clause};
-use crate::expression::{Expression, ExpressionBinder, quote_identifier};
-use crate::position::{Locate as _, Located};
+use crate::position::Locate as _;
 use crate::privilege::RelationAccess;
 use crate::query::{
-    AssignmentTarget, BoundQuery, Context, CteScope, OutputColumn, Plan, ResultColumn,
-    SYSTEM_COLUMN_COUNT, Scope, measure, measure_expression, optimize_bounded, query_text,
+    Context, Cte, CteScope, OutputColumn, Plan, ResultColumn, SYSTEM_COLUMN_COUNT, Scope, measure,
+    measure_expression, optimize_bounded,
 };
 use crate::session::Environment;
 use crate::sql_type::SqlType;
-use crate::syntax::{
-    Assignment, Delete, LockWait, NamedWrite, Update, Write, WriteCommand, parse_expression,
-};
 
 /// Statement that writes, with resolved names and types.
 #[derive(Clone, Debug)]
@@ -108,7 +110,12 @@ impl BoundCommand {
             && let Some(conflict) = &mut insert.conflict
             && let Some(update) = &mut conflict.update
         {
-            for expression in update.values.iter_mut().chain(&mut update.condition) {
+            for expression in update
+                .subqueries
+                .iter_mut()
+                .chain(&mut update.values)
+                .chain(&mut update.condition)
+            {
                 depth = depth.max(measure_expression(expression)?);
             }
         }
@@ -134,7 +141,7 @@ pub(crate) fn bind_write(
         ctes: None,
     };
     let mut steps = Vec::new();
-    let columns = bind_steps(context, write, &write.writes, &mut steps)?;
+    let columns = bind_steps(context, write, &mut steps)?;
     let columns = columns.map(|columns| {
         let columns = columns.into_iter().map(|column| ResultColumn {
             name: column.name,
@@ -144,7 +151,7 @@ pub(crate) fn bind_write(
         });
         columns.collect()
     });
-    let is_skipping = skips_locked(&write.command);
+    let is_skipping = skips_locked(write);
     let depths = steps.iter_mut().map(|step| step.command.depth());
     let depth = depths.collect::<Result<Vec<_>, _>>()?.into_iter().max();
     Ok(BoundWrite {
@@ -163,103 +170,114 @@ pub(crate) fn bind_write(
 
 /// Finds subqueries with `SKIP LOCKED`. They choose the rows that the statement changes, as in a job
 /// queue, so the statement leaves out locked rows too.
-struct SkipFinder;
+struct SkipFinder(bool);
 
-impl Visitor for SkipFinder {
-    type Break = ();
-
-    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        let mut locks = query.locks.iter();
-        if locks.any(|lock| lock.nonblock == Some(NonBlock::SkipLocked)) {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
+impl Visit for SkipFinder {
+    fn visit_query(&mut self, query: &Query) {
+        self.0 |= query.locking.iter().any(|lock| lock.wait == LockWait::Skip);
+        visit::walk_query(self, query);
     }
 }
 
-fn skips_locked(command: &WriteCommand) -> bool {
-    let (relations, condition) = match command {
-        WriteCommand::Update(update) => (&update.from, &update.condition),
-        WriteCommand::Delete(delete) => (&delete.using, &delete.condition),
-        _ => return false,
-    };
-    relations.visit(&mut SkipFinder).is_break() || condition.visit(&mut SkipFinder).is_break()
+fn skips_locked(write: &Write) -> bool {
+    let mut finder = SkipFinder(false);
+    visit::walk_write(&mut finder, write);
+    finder.0
+        && matches!(
+            write.command,
+            WriteCommand::Update(_) | WriteCommand::Delete(_)
+        )
 }
 
-/// Binds the first `WITH` query that writes in view of those before it, then the others.
+/// Binds the `WITH` queries in their order, then the statement.
+///
+/// A query that only reads belongs to the plan of the next step. Later steps read the same rows of it.
 fn bind_steps(
     context: Context<'_>,
     write: &Write,
-    rest: &[NamedWrite],
     steps: &mut Vec<WriteStep>,
 ) -> Result<Option<Vec<OutputColumn>>, SqlError> {
-    let Some((next, rest)) = rest.split_first() else {
-        let (command, columns) = bind_command(context, write.with.as_ref(), &write.command)?;
-        steps.push(WriteStep { cte: None, command });
-        return Ok(columns);
-    };
-    // It sees the queries before it.
-    let with = write.with.as_ref().map(|with| {
-        let mut with = with.clone();
-        with.cte_tables.truncate(next.query_count);
-        with
-    });
-    let with = with.filter(|with| !with.cte_tables.is_empty());
-    let (command, columns) = bind_command(context, with.as_ref(), &next.command)?;
-    let mut columns = columns.unwrap_or_default();
-    for (column, alias) in columns.iter_mut().zip(&next.columns) {
-        column.name = (&**alias).into();
+    let queries = write.with.as_ref().map_or(&[][..], |with| &with.ctes);
+    let is_recursive = write.with.as_ref().is_some_and(|with| with.is_recursive);
+    let names = queries
+        .iter()
+        .map(|query| &query.name)
+        .chain(write.writes.iter().map(|named| &named.name));
+    let mut scope = CteScope::new(names.clone(), None)?;
+    if is_recursive {
+        for name in names {
+            scope.refuse(
+                name,
+                SqlError::unsupported(
+                    "a forward reference in WITH RECURSIVE with data-modifying statements",
+                ),
+            );
+        }
     }
-    let number = context.binder.next_cte.get();
-    context.binder.next_cte.set(number + 1);
-    steps.push(WriteStep {
-        cte: Some((number, next.name.clone())),
-        command,
-    });
-    let scope = CteScope::provided(&next.name, number, columns, context.ctes);
-    let context = Context {
-        ctes: Some(&scope),
-        ..context
-    };
-    context
-        .binder
-        .nested(|| bind_steps(context, write, rest, steps))
+    let mut bound_count = 0;
+    for named in &write.writes {
+        let name = &named.name;
+        let ctes = context.bind_ctes(
+            &mut scope,
+            &queries[bound_count..named.query_count],
+            is_recursive,
+        )?;
+        bound_count = named.query_count;
+        if is_recursive {
+            let message =
+                format!("recursive query \"{name}\" must not contain data-modifying statements");
+            scope.refuse(name, SqlError::new(SqlState::INVALID_RECURSION, message));
+        }
+        let (command, columns) = bind_command(context.with_ctes(&scope), ctes, &named.command)?;
+        let number = context.next_cte_number();
+        if let Some(columns) = columns {
+            scope.add(name, &named.columns, number, columns)?;
+        } else {
+            let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
+            scope.refuse(
+                name,
+                SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message),
+            );
+        }
+        steps.push(WriteStep {
+            cte: Some((number, name.clone())),
+            command,
+        });
+    }
+    let ctes = context.bind_ctes(&mut scope, &queries[bound_count..], is_recursive)?;
+    let (command, columns) = bind_command(context.with_ctes(&scope), ctes, &write.command)?;
+    steps.push(WriteStep { cte: None, command });
+    Ok(columns)
 }
 
-/// Binds something that can use `WITH` queries.
-fn bind_in(
-    context: Context<'_>,
-    with: Option<&With>,
-    body: &mut dyn FnMut(&Context<'_>) -> Result<BoundQuery, SqlError>,
-) -> Result<BoundQuery, SqlError> {
-    match with {
-        None => body(&context),
-        Some(with) => context.bind_with(with, body),
-    }
-}
+/// Part of a statement, with the columns of its result if it has one.
+type Bound<T> = (T, Option<Vec<OutputColumn>>);
 
-type Bound = (BoundCommand, Option<Vec<OutputColumn>>);
-
+/// Binds a step whose plan starts the queries `ctes`.
 fn bind_command(
     context: Context<'_>,
-    with: Option<&With>,
+    ctes: Vec<Cte>,
     command: &WriteCommand,
-) -> Result<Bound, SqlError> {
+) -> Result<Bound<BoundCommand>, SqlError> {
     match command {
-        WriteCommand::Insert(insert) => insert::bind_insert(context, with, insert),
-        WriteCommand::Update(update) => bind_update(context, with, update),
-        WriteCommand::Delete(delete) if !delete.erased_columns.is_empty() => {
-            bind_column_erasure(context, with, delete)
+        WriteCommand::Insert(insert) => insert::bind_insert(context, ctes, insert),
+        WriteCommand::Update(update) => {
+            let (update, columns) = bind_change(context, ctes, &RowChange::from(&**update))?;
+            Ok((BoundCommand::Update(update), columns))
         }
-        WriteCommand::Delete(delete) => bind_delete(context, with, delete),
+        WriteCommand::Delete(erase) if erase.is_erasure => Ok((
+            BoundCommand::Erase(bind_erasure(context, ctes, erase)?),
+            None,
+        )),
+        WriteCommand::Delete(delete) => {
+            let (delete, columns) = bind_change(context, ctes, &RowChange::from(&**delete))?;
+            Ok((BoundCommand::Delete(delete), columns))
+        }
         WriteCommand::Query(query) => {
-            let bound = bind_in(context, with, &mut |context| {
-                let mut bound = context.bind_query(query)?;
-                bound.finish_types(*context)?;
-                Ok(bound)
-            })?;
-            let command = BoundCommand::Query(optimize_bounded(bound.plan)?);
-            Ok((command, Some(bound.columns)))
+            let mut bound = context.bind_query(query)?;
+            bound.finish_types(context)?;
+            let plan = optimize_bounded(bound.plan.with_ctes(ctes))?;
+            Ok((BoundCommand::Query(plan), Some(bound.columns)))
         }
     }
 }
@@ -298,37 +316,7 @@ fn find_located(
     name: &Located<ObjectName>,
     environment: &Environment<'_>,
 ) -> Result<Arc<Table>, SqlError> {
-    find_target(&name.value, environment).map_err(|error| error.at(name.span))
-}
-
-/// Returns the syntax of the target for `FROM`.
-fn target_item(
-    rules: &TableRules,
-    name: &ObjectName,
-    alias: Option<&Name>,
-) -> Result<TableWithJoins, SqlError> {
-    parse_item(&table_text(rules, name), alias)
-}
-
-/// Returns the name of a table with its schema.
-fn table_text(rules: &TableRules, name: &ObjectName) -> String {
-    let schema = quote_identifier(&rules.schema_name);
-    format!("{schema}.{}", quote_identifier(&name.name))
-}
-
-/// Parses a relation of `FROM`.
-fn parse_item(relation: &str, alias: Option<&Name>) -> Result<TableWithJoins, SqlError> {
-    let mut text = format!("SELECT 1 FROM {relation}");
-    if let Some(alias) = alias {
-        text += " AS ";
-        text += &quote_identifier(alias);
-    }
-    let query = crate::syntax::parse_query(&text)?;
-    let item = match *query.body {
-        sqlparser::ast::SetExpr::Select(mut select) => select.from.pop(),
-        _ => None,
-    };
-    item.ok_or_else(|| SqlError::new(SqlState::INTERNAL, "a table has no name"))
+    find_target(&name.value, environment).map_err(|error| error.at(name.position))
 }
 
 /// Returns the position of a column, or an error if it does not exist.
@@ -341,14 +329,8 @@ fn find_column(table: &Table, name: &Located<Name>) -> Result<usize, SqlError> {
                 "column \"{}\" of relation \"{}\" does not exist",
                 name.value, table.name
             );
-            SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(name.span)
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(name.position)
         })
-}
-
-/// Reports whether an expression is the word `DEFAULT`.
-fn is_default(value: &Expr) -> bool {
-    matches!(value, Expr::Identifier(name)
-        if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("default"))
 }
 
 /// Returns the error for a value that a column computes itself.
@@ -366,197 +348,67 @@ fn generated_error(table: &Table, column: usize, message: &str) -> Option<SqlErr
     Some(SqlError::new(SqlState::GENERATED_ALWAYS, message).with_detail(detail))
 }
 
-/// Binds the assignments of `UPDATE` or `DO UPDATE` to columns of the target.
-fn bind_assignments(
-    binder: &mut ExpressionBinder<'_>,
-    table: &Table,
-    assignments: &[Assignment],
-) -> Result<(Vec<usize>, Vec<Expression>), SqlError> {
-    let (mut columns, mut values) = (Vec::new(), Vec::new());
-    for assignment in assignments {
-        let sources = split_row(assignment)?;
-        if sources.len() != assignment.columns.len() {
-            let message = "number of columns does not match number of values";
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
-        for (name, source) in assignment.columns.iter().zip(sources) {
-            let column = find_column(table, name)?;
-            if columns.contains(&column) {
-                let message = format!("multiple assignments to same column \"{}\"", name.value);
-                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(name.span));
-            }
-            columns.push(column);
-            if is_default(&source) {
-                values.push(Expression::Constant(default_marker()));
-                continue;
-            }
-            let message = "column {} can only be updated to DEFAULT";
-            if let Some(error) = generated_error(table, column, message) {
-                return Err(error);
-            }
-            let target = AssignmentTarget::from(&table.columns[column]);
-            let value = binder.bind(&source)?;
-            let value = binder.assign(value, &target.sql_type, target.modifier, &target.name);
-            let value = value.map_err(|error| error.at_expression(&source))?;
-            values.push(value.expression);
-        }
-    }
-    Ok((columns, values))
+/// Clauses of `UPDATE` or `DELETE`.
+struct RowChange<'s> {
+    table: &'s Located<ObjectName>,
+    alias: Option<&'s Name>,
+    /// Empty for `DELETE`.
+    assignments: &'s [Assignment],
+    from: &'s [FromItem],
+    condition: Option<&'s Expr>,
+    returning: &'s [SelectItem],
 }
 
-/// Returns the values of `(a, b) = (1, 2)`. A subquery is repeated for each column.
-fn split_row(assignment: &Assignment) -> Result<Vec<Expr>, SqlError> {
-    if !assignment.is_row {
-        return Ok(vec![assignment.value.clone()]);
-    }
-    match &assignment.value {
-        Expr::Tuple(values) => Ok(values.clone()),
-        Expr::Nested(value) if assignment.columns.len() == 1 => Ok(vec![(**value).clone()]),
-        Expr::Subquery(query) => {
-            let count = assignment.columns.len();
-            let names: Vec<_> = (1..=count).map(|index| format!("c{index}")).collect();
-            let (query, names) = (query_text(query), names.join(", "));
-            let values = (1..=count).map(|index| {
-                let text = format!("(SELECT c{index} FROM ({query}) AS \"*row*\" ({names}))");
-                parse_expression(&text)
-            });
-            values.collect()
-        }
-        Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case("row") => {
-            let text = function.args.to_string();
-            match parse_expression(&text)? {
-                Expr::Tuple(values) => Ok(values),
-                value => Ok(vec![value]),
-            }
-        }
-        _ => {
-            let message =
-                "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression";
-            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+impl<'s> From<&'s Update> for RowChange<'s> {
+    fn from(update: &'s Update) -> Self {
+        Self {
+            table: &update.table,
+            alias: update.alias.as_ref(),
+            assignments: &update.assignments,
+            from: &update.from,
+            condition: update.condition.as_ref(),
+            returning: &update.returning,
         }
     }
 }
 
-fn bind_update(
-    context: Context<'_>,
-    with: Option<&With>,
-    update: &Update,
-) -> Result<Bound, SqlError> {
-    let table = find_located(&update.table, context.binder.environment)?;
-    let rules = Arc::new(TableRules::new(table, context.binder.environment)?);
-    let mut items = vec![target_item(
-        &rules,
-        &update.table.value,
-        update.alias.as_ref(),
-    )?];
-    items.extend(update.from.iter().cloned());
-    let mut parts = None;
-    let bound = bind_in(context, with, &mut |context| {
-        let mut columns = Vec::new();
-        let (plan, returning) = bind_rows(
-            context,
-            &rules,
-            &items,
-            Privileges::UPDATE,
-            update.condition.as_ref(),
-            &update.returning,
-            &mut |scope| {
-                let (targets, values) = context.with_binder(scope, Clause::Update, |binder| {
-                    bind_assignments(binder, &rules.table, &update.assignments)
-                })?;
-                columns = targets;
-                Ok(values)
-            },
-        )?;
-        parts = Some((columns, returning));
-        Ok(BoundQuery {
-            plan,
-            columns: Vec::new(),
-        })
-    })?;
-    let (columns, (returning, outputs)) = parts.expect("the body was bound");
-    let command = BoundCommand::Update(BoundUpdate {
-        rules,
-        plan: optimize_bounded(bound.plan)?,
-        columns,
-        returning,
-    });
-    Ok((command, outputs))
+impl<'s> From<&'s Delete> for RowChange<'s> {
+    fn from(delete: &'s Delete) -> Self {
+        Self {
+            table: &delete.table,
+            alias: delete.alias.as_ref(),
+            assignments: &[],
+            from: &delete.using,
+            condition: delete.condition.as_ref(),
+            returning: &delete.returning,
+        }
+    }
 }
-
-fn bind_delete(
-    context: Context<'_>,
-    with: Option<&With>,
-    delete: &Delete,
-) -> Result<Bound, SqlError> {
-    let table = find_located(&delete.table, context.binder.environment)?;
-    let rules = Arc::new(TableRules::new(table, context.binder.environment)?);
-    let mut items = vec![target_item(
-        &rules,
-        &delete.table.value,
-        delete.alias.as_ref(),
-    )?];
-    items.extend(delete.using.iter().cloned());
-    let mut parts = None;
-    let bound = bind_in(context, with, &mut |context| {
-        let condition = delete.condition.as_ref();
-        let no_values = &mut |_: &Scope<'_>| Ok(Vec::new());
-        let (plan, returning) = bind_rows(
-            context,
-            &rules,
-            &items,
-            Privileges::DELETE,
-            condition,
-            &delete.returning,
-            no_values,
-        )?;
-        parts = Some(returning);
-        Ok(BoundQuery {
-            plan,
-            columns: Vec::new(),
-        })
-    })?;
-    let (returning, outputs) = parts.expect("the body was bound");
-    let versions = if delete.is_erasure {
-        let environment = context.binder.environment;
-        let role = environment.session.role();
-        environment.catalog.check_owner(role, rules.table.id)?;
-        Some(bind_versions(context, with, delete, &rules)?)
-    } else {
-        None
-    };
-    let delete = BoundUpdate {
-        rules,
-        plan: optimize_bounded(bound.plan)?,
-        columns: Vec::new(),
-        returning,
-    };
-    let command = match versions {
-        Some(versions) => BoundCommand::Erase(BoundErasure {
-            change: delete,
-            content: ErasedContent::All,
-            versions,
-        }),
-        None => BoundCommand::Delete(delete),
-    };
-    Ok((command, outputs))
-}
-
-type Returned = (BoundReturning, Option<Vec<OutputColumn>>);
 
 /// Binds the rows to change: all relations, then new values. The statement needs a privilege on the
 /// target, and `SELECT` if it reads the columns.
-fn bind_rows(
-    context: &Context<'_>,
-    rules: &TableRules,
-    items: &[TableWithJoins],
-    needed: Privileges,
-    condition: Option<&Expr>,
-    returning: &[sqlparser::ast::SelectItem],
-    values: &mut dyn FnMut(&Scope<'_>) -> Result<Vec<Expression>, SqlError>,
-) -> Result<(Plan, Returned), SqlError> {
+fn bind_change(
+    context: Context<'_>,
+    ctes: Vec<Cte>,
+    change: &RowChange<'_>,
+) -> Result<Bound<BoundUpdate>, SqlError> {
+    let table = find_located(change.table, context.binder.environment)?;
+    let rules = Arc::new(TableRules::new(table, context.binder.environment)?);
+    // With its schema, the name does not mean a `WITH` query.
+    let name = ObjectName {
+        schema: Some(rules.schema_name.clone()),
+        name: rules.table.name.clone(),
+    };
+    let item = FromItem {
+        source: FromSource::Relation { name, as_of: None },
+        alias: change.alias.map(|name| Alias {
+            name: name.clone(),
+            columns: Vec::new(),
+        }),
+        position: change.table.position,
+    };
     let target = context.binder.accesses.borrow().len();
-    let source = context.bind_from(items)?;
+    let source = context.bind_target(&item, change.from)?;
     let scope = Scope {
         relations: &source.relations,
         columns: &source.columns,
@@ -569,31 +421,41 @@ fn bind_rows(
     let mut find_columns = |value: &Expression| {
         value.for_each_column(&mut |column| is_read |= column < target_width);
     };
-    if let Some(condition) = condition {
+    if let Some(condition) = change.condition {
         let bound = context.with_binder(&scope, Clause::Where, |binder| {
             binder.bind_condition(condition)
         })?;
         find_columns(&bound);
         plan = plan.filter(Some(bound));
     }
-    let values = values(&scope)?;
-    let returned = returning::bind_returning(context, &scope, returning)?;
-    let returned_values = returned.0.expressions.iter().flatten();
-    values.iter().chain(returned_values).for_each(find_columns);
+    let width = plan.width();
+    let new = context.with_binder(&scope, Clause::Update, |binder| {
+        bind_assignments(binder, &rules.table, change.assignments, width)
+    })?;
+    let (returning, outputs) = returning::bind_returning(&context, &scope, change.returning)?;
+    let returned_values = returning.expressions.iter().flatten();
+    new.values
+        .iter()
+        .chain(&new.subqueries)
+        .chain(returned_values)
+        .for_each(find_columns);
     if let Some(access) = context.binder.accesses.borrow_mut().get_mut(target) {
         // The target is the first relation of the statement.
-        access.privileges = needed;
+        access.privileges = if change.assignments.is_empty() {
+            Privileges::DELETE
+        } else {
+            Privileges::UPDATE
+        };
         if is_read {
             access.privileges |= Privileges::SELECT;
         }
     }
-    let width = plan.width();
     let mut is_needed = vec![false; width];
     is_needed[..target_width].fill(true);
     for (is_needed, column) in is_needed.iter_mut().zip(&rules.table.columns) {
         *is_needed = !column.is_dropped;
     }
-    for value in returned.0.expressions.iter().flatten() {
+    for value in returning.expressions.iter().flatten() {
         value.for_each_column(&mut |column| is_needed[column] = true);
     }
     let columns = is_needed.into_iter().enumerate();
@@ -604,6 +466,14 @@ fn bind_rows(
             Expression::NULL
         }
     });
-    let plan = plan.project(columns.chain(values).collect());
-    Ok((plan, returned))
+    let plan = plan
+        .append_columns(new.subqueries)
+        .project(columns.chain(new.values).collect());
+    let update = BoundUpdate {
+        rules,
+        plan: optimize_bounded(plan.with_ctes(ctes))?,
+        columns: new.columns,
+        returning,
+    };
+    Ok((update, outputs))
 }

@@ -7,6 +7,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use pyralog_parser::ast::LockStrength;
 use pyralog_types::command::ErasedContent;
 use pyralog_types::storage::{Direction, KeyRange, Storage};
 use pyralog_types::{Datum, SqlError, prefix_end};
@@ -17,7 +18,6 @@ use super::write_set::{LockState, find_entry};
 use super::writer::{FoundRow, Writer};
 use crate::catalog::{ColumnPosition, Deferral, ObjectId, ReferentialAction};
 use crate::expression::convert_value;
-use crate::syntax::LockStrength;
 
 /// Check of a constraint.
 #[derive(Clone, Debug)]

@@ -2,21 +2,20 @@
 //!
 //! The query gets two further columns for each locked table: the key of the row and its version.
 
+use pyralog_parser::ast::{
+    ExprKind, FromItem, FromSource, JoinType, LockStrength, LockWait, Query, QueryBody, Select,
+    SelectItem,
+};
 use pyralog_primitives::LeafIndex;
 use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::{
-    Distinct, Expr, GroupByExpr, Ident, JoinOperator, Select, SelectItem, SetExpr, TableFactor,
-};
 
 use super::write_set::{LockPurpose, LockState, RowLock, WriteSet};
 use crate::catalog::{Name, ObjectId, Privileges, Relation};
-use crate::expression::bind::identifier;
 use crate::privilege::RelationAccess;
 use crate::query::{Limits, Prepared, ResultColumn, prepare_query};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 use crate::statement::StatementResult;
-use crate::syntax::{LockStrength, LockWait, LockingClause, QuerySyntax};
 
 /// Query that locks rows.
 #[derive(Clone, Debug)]
@@ -28,8 +27,7 @@ pub(crate) struct LockingQuery {
 
 /// Relation in `FROM`.
 struct Item {
-    name: String,
-    alias: Ident,
+    name: Name,
     /// Table; `None` for other relations.
     table: Option<ObjectId>,
     /// Set for `AS OF`.
@@ -39,21 +37,27 @@ struct Item {
 
 /// Prepares a query with locking clauses.
 pub(crate) fn prepare_locking(
-    syntax: &QuerySyntax,
+    syntax: &Query,
     parameters: &[SqlType],
     environment: &Environment<'_>,
 ) -> Result<LockingQuery, SqlError> {
-    let mut query = syntax.query.clone();
-    let select = match &mut *query.body {
-        SetExpr::Select(select) => select,
-        SetExpr::Values(_) => return Err(refused("VALUES")),
-        _ => return Err(refused("UNION/INTERSECT/EXCEPT")),
+    let mut query = syntax.clone();
+    let select = match &mut query.body {
+        QueryBody::Select(select) => select,
+        QueryBody::Values(_) => return Err(refused("VALUES")),
+        QueryBody::SetOperation { .. } => return Err(refused("UNION/INTERSECT/EXCEPT")),
     };
     check_select(select)?;
-    let items = items(select, environment);
+    let mut items = Vec::new();
+    for item in &select.from {
+        add_items(item, false, environment, &mut items);
+    }
     let (mut locks, mut accesses) = (Vec::new(), Vec::new());
     for item in &items {
-        let clauses = syntax.locking.iter().filter(|clause| clause.names(item));
+        let clauses = syntax.locking.iter().filter(|clause| {
+            clause.relations.is_empty()
+                || clause.relations.iter().any(|name| name.value == item.name)
+        });
         let mut clauses = clauses.peekable();
         if clauses.peek().is_none() {
             continue;
@@ -85,13 +89,15 @@ pub(crate) fn prepare_locking(
         }
         locks.push((strength, wait));
         for column in ["_key", "_version"] {
-            let parts = vec![item.alias.clone(), Ident::new(column)];
-            let column = Expr::CompoundIdentifier(parts);
-            select.projection.push(SelectItem::UnnamedExpr(column));
+            let names = vec![item.name.clone(), Name::new(column).expect("it is short")];
+            select.items.push(SelectItem {
+                expr: ExprKind::Column(names).into(),
+                alias: None,
+            });
         }
     }
     let names = syntax.locking.iter().flat_map(|clause| &clause.relations);
-    for name in names {
+    for name in names.map(|name| &name.value) {
         if !items.iter().any(|item| *item.name == **name) {
             let message =
                 format!("relation \"{name}\" in FOR UPDATE clause not found in FROM clause");
@@ -120,87 +126,48 @@ fn refused(clause: &str) -> SqlError {
 }
 
 fn check_select(select: &Select) -> Result<(), SqlError> {
-    let has_groups = match &select.group_by {
-        GroupByExpr::Expressions(keys, _) => !keys.is_empty(),
-        GroupByExpr::All(_) => true,
-    };
     match &select.distinct {
-        Some(Distinct::Distinct | Distinct::On(_)) => Err(refused("DISTINCT clause")),
-        _ if has_groups => Err(refused("GROUP BY clause")),
+        Some(_) => Err(refused("DISTINCT clause")),
+        _ if !select.group_by.is_empty() => Err(refused("GROUP BY clause")),
         _ if select.having.is_some() => Err(refused("HAVING clause")),
         _ => Ok(()),
     }
 }
 
-impl LockingClause {
-    fn names(&self, item: &Item) -> bool {
-        let mut relations = self.relations.iter();
-        self.relations.is_empty() || relations.any(|name: &Name| **name == *item.name)
-    }
-}
-
-fn items(select: &Select, environment: &Environment<'_>) -> Vec<Item> {
-    let mut items = Vec::new();
-    for from in &select.from {
-        let start = items.len();
-        items.extend(item(&from.relation, environment));
-        for join in &from.joins {
-            let (nullable_left, nullable_right) = match join.join_operator {
-                JoinOperator::Left(_) | JoinOperator::LeftOuter(_) => (false, true),
-                JoinOperator::Right(_) | JoinOperator::RightOuter(_) => (true, false),
-                JoinOperator::FullOuter(_) => (true, true),
-                _ => (false, false),
-            };
-            let left = items[start..].iter_mut();
-            left.for_each(|item: &mut Item| item.is_nullable |= nullable_left);
-            let right = item(&join.relation, environment);
-            items.extend(right.map(|right| Item {
-                is_nullable: nullable_right,
-                ..right
-            }));
+fn add_items(
+    item: &FromItem,
+    is_nullable: bool,
+    environment: &Environment<'_>,
+    items: &mut Vec<Item>,
+) {
+    let (name, table, is_earlier) = match &item.source {
+        FromSource::Join(join) => {
+            for (side, outer_type) in [(&join.left, JoinType::Right), (&join.right, JoinType::Left)]
+            {
+                let is_outer = [outer_type, JoinType::Full].contains(&join.join_type);
+                add_items(side, is_nullable || is_outer, environment, items);
+            }
+            return;
         }
-    }
-    items
-}
-
-fn item(factor: &TableFactor, environment: &Environment<'_>) -> Option<Item> {
-    let (alias, table, is_earlier) = match factor {
-        TableFactor::Table {
-            name,
-            alias,
-            args,
-            version,
-            ..
-        } => {
-            let mut parts = name.0.iter().rev().filter_map(|part| part.as_ident());
-            let last = parts.next()?;
-            let found = crate::catalog::ObjectName {
-                name: Name::truncated(&identifier(last)).ok()?,
-                schema: parts
-                    .next()
-                    .and_then(|name| Name::truncated(&identifier(name)).ok()),
-            };
-            let catalog = environment.catalog;
-            let found = catalog.find_relation(&found, environment.search_path);
-            let table = match found {
-                Some(Relation::Table(table)) if args.is_none() => Some(table.id),
+        FromSource::Relation { name, as_of } => {
+            let table = match environment
+                .catalog
+                .find_relation(name, environment.search_path)
+            {
+                Some(Relation::Table(table)) => Some(table.id),
                 _ => None,
             };
-            let alias = alias.as_ref().map_or(last, |alias| &alias.name);
-            (alias, table, version.is_some())
+            (Some(&name.name), table, as_of.is_some())
         }
-        TableFactor::Derived {
-            alias: Some(alias), ..
-        } => (&alias.name, None, false),
-        _ => return None,
+        _ => (None, None, false),
     };
-    Some(Item {
-        name: identifier(alias),
-        alias: alias.clone(),
+    let name = item.alias.as_ref().map(|alias| &alias.name).or(name);
+    items.extend(name.cloned().map(|name| Item {
+        name,
         table,
         is_earlier,
-        is_nullable: false,
-    })
+        is_nullable,
+    }));
 }
 
 impl LockingQuery {

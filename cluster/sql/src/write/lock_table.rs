@@ -3,12 +3,12 @@
 //! Every statement that writes a table locks it in the mode [`LockStrength::KeyShare`]. Queries lock
 //! nothing, because they read snapshots: no lock delays them, not even `ACCESS EXCLUSIVE`.
 
+use pyralog_parser::ast::{LockStrength, LockWait};
 use pyralog_types::{SqlError, SqlState};
 
 use super::write_set::{LockPurpose, LockState, RowLock, WriteSet};
 use crate::catalog::{ObjectName, Privileges, Relation, row_prefix};
 use crate::session::Environment;
-use crate::syntax::{LockStrength, LockWait};
 
 /// Requires the locks of `LOCK TABLE`, which the session takes; `None` for modes that permit
 /// everything except definitions.

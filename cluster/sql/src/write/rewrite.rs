@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use pyralog_parser::ast::LockStrength;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::check::{Check, CheckKind};
@@ -13,7 +14,6 @@ use super::rules::{Referred, TableRules};
 use super::write_set::LockState;
 use super::writer::{FoundRow, Writer};
 use crate::catalog::{ObjectId, RowKey, row_key, row_prefix};
-use crate::syntax::LockStrength;
 
 /// New values of a row.
 pub(crate) type RowChange<'c> =

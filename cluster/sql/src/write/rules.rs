@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
+use pyralog_parser::parse_expression;
 use pyralog_records::SchemaHash;
 use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, SqlError, SqlState};
 
@@ -16,7 +17,6 @@ use crate::expression::{Expression, convert_value, quote_identifier};
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
-use crate::syntax::parse_expression;
 
 /// Rules of a table.
 #[derive(Debug)]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::LockStrength;
 use pyralog_primitives::LeafIndex;
 use pyralog_types::command::ErasedContent;
 use pyralog_types::storage::Storage;
@@ -25,7 +26,6 @@ use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_depth;
 use crate::statement::StatementResult;
-use crate::syntax::LockStrength;
 
 /// `COPY … FROM` with resolved columns.
 #[derive(Clone, Debug)]
@@ -133,7 +133,12 @@ impl BoundWrite {
                     let update = conflict.and_then(|conflict| conflict.update.as_ref());
                     let has_update = update.is_some_and(|update| {
                         let condition = update.condition.iter();
-                        update.values.iter().chain(condition).any(has_subquery)
+                        update
+                            .values
+                            .iter()
+                            .chain(&update.subqueries)
+                            .chain(condition)
+                            .any(has_subquery)
                     });
                     has_update || insert.returning.has_subquery()
                 }
@@ -198,6 +203,9 @@ struct Execution<'a> {
     before: Option<&'a WriteSet>,
     writer: Writer<'a>,
 }
+
+/// Key of a row, and whether `ON CONFLICT` has updated it.
+type Upserted = (Arc<[u8]>, bool);
 
 type Outcome = Result<(&'static str, usize, Vec<Row>), SqlError>;
 
@@ -322,13 +330,15 @@ impl Execution<'_> {
         for source in self.rows(&insert.plan)? {
             let mut row = self.writer.new_row(rules, &insert.columns, source)?;
             let key = match &insert.conflict {
-                None => Some(self.writer.insert(rules, &row)?),
+                None => Some((self.writer.insert(rules, &row)?, false)),
                 Some(conflict) => self.insert_or_update(rules, conflict, &mut row)?,
             };
-            if let Some(key) = key {
+            if let Some((key, is_updated)) = key {
                 count += 1;
                 if insert.returning.expressions.is_some() {
                     row.extend(system_columns(rules, &key));
+                    // `xmax`
+                    row.push(Datum::Int8(is_updated.into()));
                     self.add_returned(&insert.returning, &row, &mut returned)?;
                 }
             }
@@ -343,13 +353,13 @@ impl Execution<'_> {
         rules: &Arc<TableRules>,
         conflict: &BoundConflict,
         row: &mut Row,
-    ) -> Result<Option<Arc<[u8]>>, SqlError> {
+    ) -> Result<Option<Upserted>, SqlError> {
         let Some(key) = self.writer.find_conflict(rules, row, &conflict.arbiters)? else {
             let key = self.writer.insert(rules, row)?;
             if conflict.update.is_some() {
                 self.writer.changed.insert(Arc::clone(&key));
             }
-            return Ok(Some(key));
+            return Ok(Some((key, false)));
         };
         let Some(update) = &conflict.update else {
             if let Some(found) = self.writer.find_row(rules, &key)? {
@@ -377,12 +387,13 @@ impl Execution<'_> {
             self.writer.lock(&key, LockStrength::Update, state);
             return Ok(None);
         }
+        both.extend(self.evaluate(&update.subqueries, &both)?);
         let values = self.evaluate(&update.values, &both)?;
         let new = self.assign(rules, &found.values, &update.columns, values)?;
         let key = self.writer.update(rules, &found, &new)?;
         self.writer.changed.insert(Arc::clone(&key));
         *row = new;
-        Ok(Some(key))
+        Ok(Some((key, true)))
     }
 
     /// Returns a complete row with new values in some columns.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{LockStrength, Truncate};
 use pyralog_types::{SqlError, SqlState};
 
 use super::bind::find_target;
@@ -12,7 +13,6 @@ use crate::catalog::{Privileges, Relation};
 use crate::query::{Limits, Run};
 use crate::session::Environment;
 use crate::statement::StatementResult;
-use crate::syntax::{LockStrength, Truncate};
 
 /// Deletes all rows of tables.
 pub(crate) fn truncate(

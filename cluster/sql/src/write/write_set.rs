@@ -10,6 +10,7 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_parser::ast::{LockStrength, LockWait};
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Hash, LeafIndex};
 use pyralog_records::{Schema, SchemaHash};
@@ -29,7 +30,6 @@ use super::merged::MergedStorage;
 use super::read_set::ReadSet;
 use crate::catalog::{Catalog, Deferral, Name, ObjectId, Table};
 use crate::query::{MemoryPool, PoolShare};
-use crate::syntax::{LockStrength, LockWait};
 
 /// Memory for a change besides its bytes.
 const CHANGE_BYTES: usize = 128;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use pyralog_parser::ast::{LockStrength, LockWait};
 use pyralog_primitives::LeafIndex;
 use pyralog_types::command::{ErasedContent, KEY_PREFIX_BYTES};
 use pyralog_types::{Datum, SqlError};
@@ -20,7 +21,6 @@ use crate::query::Run;
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 use crate::stack::with_depth;
-use crate::syntax::{LockStrength, LockWait};
 
 /// Execution of a statement that writes.
 pub(crate) struct Writer<'a> {

@@ -16,11 +16,10 @@ use std::sync::{Arc, Mutex, OnceLock};
 use pyralog_fixtures::postgres::{Rows, Server};
 use pyralog_fixtures::query_database::QueryDatabase;
 use pyralog_sql::catalog::{Name, ObjectId, SystemRows};
-use pyralog_sql::query::{self, Limits, ResultColumn, parse};
+use pyralog_sql::query::{self, Limits, ResultColumn};
 use pyralog_sql::{Environment, SqlType, SystemCatalog, SystemRelation, VirtualRelation};
 use pyralog_types::{Datum, SqlError, SqlState};
 use serde_json::{Value, json};
-use sqlparser::ast::Statement;
 
 use crate::recorded::is_same;
 
@@ -254,10 +253,7 @@ fn is_change(text: &str) -> bool {
 }
 
 fn own_answer(recorded: &Recorded, environment: &Environment<'_>) -> Result<Value, SqlError> {
-    let prepared = match parse(&recorded.text)?.as_slice() {
-        [Statement::Query(query)] => query::prepare_query(query, &[], environment)?,
-        _ => return Err(SqlError::new(SqlState::SYNTAX_ERROR, "not one query")),
-    };
+    let prepared = query::prepare(&recorded.text, &[], environment)?;
     let parameters = prepared.parameters().iter().zip(&recorded.parameters);
     let parameters = parameters.map(|(sql_type, text)| match text {
         Some(text) => sql_type.parse(text, environment),

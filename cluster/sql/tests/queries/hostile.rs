@@ -1,7 +1,8 @@
 //! Hostile statements end with an error or a result, within the stack of an ordinary thread.
 
 use pyralog_fixtures::query_database::QueryDatabase;
-use pyralog_sql::query::{Limits, parse, prepare};
+use pyralog_sql::parse_statements;
+use pyralog_sql::query::{Limits, prepare};
 use pyralog_types::{SqlError, SqlState};
 
 const SCHEMA: &str = "create table t (a int, b text);
@@ -102,7 +103,7 @@ fn parsing_takes_no_exponential_time() {
             nest(count, "((select * from ", "t", ") x join t y on true)"),
             nest(count, "((select 1 from ", "t", ") x)"),
         ] {
-            let _ = parse(&format!("select 1 from {relation}"));
+            let _ = parse_statements(&format!("select 1 from {relation}"));
         }
     }
 }

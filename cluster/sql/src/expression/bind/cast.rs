@@ -1,9 +1,7 @@
 //! Conversion of expressions to the types that their context needs.
 
-use std::sync::Arc;
-
+use pyralog_parser::ast::{Expr, ExprKind, Literal, TypeName};
 use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
-use sqlparser::ast::{DataType, Expr};
 
 use super::ExpressionBinder;
 use crate::expression::coerce::{can_convert, common_modifier, mismatch};
@@ -11,56 +9,57 @@ use crate::expression::convert::{CAST, CUT, FIT, parse_text};
 use crate::expression::functions::array;
 use crate::expression::signature::{Function, Volatility};
 use crate::expression::{Call, CallTypes, CastContext, Expression, TypedExpression, common_type};
-use crate::position::{Locate as _, type_span};
-use crate::sql_type::{Category, SqlType, TypeModifier, TypeName, parse_type_name};
+use crate::sql_type::{Category, SqlType, TypeModifier, find_type};
 
 impl ExpressionBinder<'_> {
     /// Finds the type that a cast names.
-    pub(crate) fn find_type(
-        &self,
-        data_type: &DataType,
-    ) -> Result<(SqlType, TypeModifier), SqlError> {
-        let found = self.find_type_name(&data_type.to_string());
-        found.map_err(|error| error.at(type_span(data_type)))
-    }
-
-    pub(super) fn find_type_name(&self, name: &str) -> Result<(SqlType, TypeModifier), SqlError> {
+    pub(crate) fn find_type(&self, name: &TypeName) -> Result<(SqlType, TypeModifier), SqlError> {
         let environment = self.binder.environment;
-        match parse_type_name(name)? {
-            TypeName::Known(known, modifier) => Ok((known, modifier)),
-            TypeName::User(name, is_array) => {
-                let found = environment
-                    .catalog
-                    .find_type(&name, environment.search_path);
-                let found = found.ok_or_else(|| {
-                    let message = format!("type \"{name}\" does not exist");
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
-                })?;
-                let found = SqlType::Enum(Arc::clone(&found.definition));
-                let found = if is_array { found.array_of() } else { found };
-                Ok((found, TypeModifier::NONE))
-            }
-        }
+        find_type(name, environment.catalog, environment.search_path)
     }
 
     pub(super) fn bind_cast(
         &mut self,
         expr: &Expr,
-        data_type: &DataType,
+        name: &TypeName,
     ) -> Result<TypedExpression, SqlError> {
-        let (sql_type, modifier) = self.find_type(data_type)?;
-        let mut inner = expr;
-        while let Expr::Nested(nested) = inner {
-            inner = nested;
+        if self.is_own_row_type(expr, name) {
+            return self.bind(expr);
         }
-        let value = match (inner, sql_type.element()) {
+        let (sql_type, modifier) = self.find_type(name)?;
+        if sql_type.is_polymorphic() || sql_type == SqlType::Any {
+            return Err(SqlError::unsupported(format!("a cast to {sql_type}")));
+        }
+        let value = match (&expr.kind, &sql_type, name.modifiers.first()) {
             // The elements get the type directly, so `ARRAY[]::integer[]` has one.
-            (Expr::Array(elements), Some(element)) => {
-                self.bind_array(&elements.elem, Some(&element))?
+            (ExprKind::Array(elements), SqlType::Array(element), _) => {
+                self.bind_array(elements, Some(element))?
+            }
+            (ExprKind::Literal(Literal::String(text)), SqlType::Interval, Some(fields)) => {
+                super::literal::interval_literal(text, *fields)?
             }
             _ => self.bind(expr)?,
         };
-        self.cast(value, &sql_type, modifier)
+        let value = self.cast(value, &sql_type, modifier)?;
+        Ok(TypedExpression { modifier, ..value })
+    }
+
+    /// Reports whether a cast is `t.*::t`, as the definition of a view shows a whole row.
+    fn is_own_row_type(&self, expr: &Expr, name: &TypeName) -> bool {
+        let ExprKind::Wildcard(qualifier) = &expr.kind else {
+            return false;
+        };
+        let environment = self.binder.environment;
+        let id = environment
+            .catalog
+            .find_relation_id(&name.name, environment.search_path);
+        let relation = self
+            .scope
+            .relations
+            .iter()
+            .find(|relation| relation.is_named(qualifier));
+        let table = relation.and_then(|relation| relation.table.as_ref());
+        !name.is_array && table.is_some_and(|table| Some(table.id) == id)
     }
 
     /// Applies an explicit cast.
@@ -106,15 +105,14 @@ impl ExpressionBinder<'_> {
         context: CastContext,
     ) -> Result<Option<TypedExpression>, SqlError> {
         // A row keeps its columns.
-        let is_row = matches!(
-            (&value.sql_type, target),
-            (SqlType::Row(_), SqlType::Record)
-        );
+        let is_row = value.sql_type.refines(target);
         if value.sql_type == *target || *target == SqlType::Any || is_row {
             return Ok(Some(value));
         }
         let expression = match value.expression {
-            Expression::Constant(Datum::Null) if value.is_unknown_type() => Expression::NULL,
+            Expression::Constant(Datum::Null) if value.sql_type == SqlType::Unknown => {
+                Expression::NULL
+            }
             Expression::Constant(Datum::Text(text)) if value.sql_type == SqlType::Unknown => {
                 let parsed = if self.binder.is_shared_definition {
                     crate::shared::parse_stored_literal(&text, target, self.binder.environment)
@@ -130,6 +128,13 @@ impl ExpressionBinder<'_> {
                 Expression::Parameter(index)
             }
             expression => {
+                if value.sql_type.has_fields()
+                    && target.has_fields()
+                    && value.sql_type.category() == target.category()
+                {
+                    // Values do not carry the names and types of their fields.
+                    return Err(SqlError::unsupported("a mix of rows with different fields"));
+                }
                 if !can_convert(&value.sql_type, target, context) {
                     return Ok(None);
                 }
@@ -193,50 +198,43 @@ impl ExpressionBinder<'_> {
         elements: &[Expr],
         element_type: Option<&SqlType>,
     ) -> Result<TypedExpression, SqlError> {
+        let binder = self.binder;
         let mut values = Vec::new();
         for element in elements {
-            values.push(match element {
-                Expr::Array(inner) => self.bind_array(&inner.elem, element_type)?,
-                other => self.bind(other)?,
+            values.push(match &element.kind {
+                ExprKind::Array(inner) => binder.nested(|| self.bind_array(inner, element_type))?,
+                _ => self.bind(element)?,
             });
         }
+        // Arrays of arrays are arrays with more dimensions.
         let is_nested = values
             .iter()
-            .any(|value| value.sql_type.element().is_some());
-        let (values, element) = match element_type {
-            Some(target) if !is_nested => {
-                let values = values.into_iter().map(|value| {
-                    let converted = self.cast(value, target, TypeModifier::NONE)?;
-                    Ok(converted.expression)
-                });
-                (values.collect::<Result<_, SqlError>>()?, target.clone())
+            .any(|value| matches!(value.sql_type, SqlType::Array(_)));
+        if let Some(target) = element_type {
+            let array_type = target.clone().array_of();
+            if values.is_empty() {
+                return Ok(super::call(array::ARRAY, values, array_type));
             }
-            None if values.is_empty() => {
-                let message = "cannot determine type of empty array";
-                let hint = "Explicitly cast to the desired type, for example ARRAY[]::integer[].";
-                let error = SqlError::new(SqlState::INDETERMINATE_DATATYPE, message);
-                return Err(error.with_hint(hint));
-            }
-            _ => {
-                let (values, common, _) = self.unify(values, "ARRAY")?;
-                (values, common)
-            }
-        };
-        // Arrays of arrays are arrays with more dimensions.
-        let result = if is_nested {
-            element.clone()
-        } else {
-            element.clone().array_of()
-        };
-        let values = values.into_iter();
-        let values = values.map(|value| TypedExpression::new(value, element.clone()));
-        Ok(super::call(array::ARRAY, values.collect(), result))
-    }
-}
-
-impl TypedExpression {
-    fn is_unknown_type(&self) -> bool {
-        self.sql_type == SqlType::Unknown
+            let target = if is_nested { &array_type } else { target };
+            let converted = values
+                .into_iter()
+                .map(|value| self.cast(value, target, TypeModifier::NONE));
+            values = converted.collect::<Result<_, _>>()?;
+        } else if values.is_empty() {
+            let message = "cannot determine type of empty array";
+            let hint = "Explicitly cast to the desired type, for example ARRAY[]::integer[].";
+            return Err(SqlError::new(SqlState::INDETERMINATE_DATATYPE, message).with_hint(hint));
+        }
+        let (values, common, modifier) = self.unify(values, "ARRAY")?;
+        let values = values
+            .into_iter()
+            .map(|value| TypedExpression::new(value, common.clone()))
+            .collect();
+        let result = if is_nested { common } else { common.array_of() };
+        Ok(TypedExpression {
+            modifier,
+            ..super::call(array::ARRAY, values, result)
+        })
     }
 }
 
@@ -263,7 +261,6 @@ fn is_relabeling(from: &SqlType, to: &SqlType) -> bool {
     is_text_like(from) && is_text(to)
         || is_id(from) && is_id(to)
         || matches!((from, to), (SqlType::Array(from), SqlType::Array(to)) if is_relabeling(from, to))
-        || matches!((from, to), (SqlType::Row(_), SqlType::Record))
 }
 
 /// Creates a call that converts a value.

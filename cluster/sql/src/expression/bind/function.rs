@@ -1,20 +1,23 @@
-//! Calls of functions, aggregates and window functions, and syntax that means one.
+//! Calls of functions.
 
 use std::sync::Arc;
 
-use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{
-    DuplicateTreatment, Expr, Function as FunctionCall, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, OrderByExpr,
-};
+use pyralog_parser::ast::{Argument, FunctionCall, Position, TypeName};
+use pyralog_types::{Name, ObjectName, SqlError, SqlState};
 
-use super::{Clause, ExpressionBinder, Pending, call, identifier, unsupported_syntax};
+use super::row::find_field;
+use super::{Clause, ExpressionBinder, Pending, call, collect};
+use crate::builtin;
 use crate::expression::convert::parse_text;
 use crate::expression::functions::set::SetFunction;
-use crate::expression::resolve::{Resolved, resolve_function, unknown_function};
+use crate::expression::resolve::{Resolved, resolve_function, resolve_named, unknown_function};
 use crate::expression::signature::{REGISTRY, Routine, Signature};
-use crate::expression::{CallTypes, CastContext, Expression, TypedExpression};
-use crate::sql_type::{SqlType, TypeModifier};
+use crate::expression::{CallTypes, CastContext, Expression, TypedExpression, can_convert};
+use crate::position::Locate as _;
+use crate::sql_type::{Category, SqlType, TypeModifier};
+
+/// Maximum number of arguments, as in PostgreSQL.
+const ARGUMENT_COUNT_MAX: usize = 100;
 
 /// Call of a function with several rows.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,138 +33,121 @@ impl PartialEq for SetFunction {
     }
 }
 
-/// Arguments of a call.
-pub(super) struct Arguments<'a> {
-    pub(super) values: Vec<(Option<String>, &'a Expr)>,
-    pub(super) is_star: bool,
-    pub(super) is_distinct: bool,
-    pub(super) order: &'a [OrderByExpr],
-}
-
-impl<'a> Arguments<'a> {
-    pub(super) fn of(arguments: &'a FunctionArguments) -> Result<Self, SqlError> {
-        let mut parsed = Self {
-            values: Vec::new(),
-            is_star: false,
-            is_distinct: false,
-            order: &[],
-        };
-        let list = match arguments {
-            FunctionArguments::None => return Ok(parsed),
-            FunctionArguments::Subquery(_) => {
-                return Err(unsupported_syntax("a query as argument"));
-            }
-            FunctionArguments::List(list) => list,
-        };
-        parsed.is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        for argument in &list.args {
-            let (name, value) = match argument {
-                FunctionArg::Unnamed(value) => (None, value),
-                FunctionArg::Named { name, arg, .. }
-                | FunctionArg::ExprNamed {
-                    name: Expr::Identifier(name),
-                    arg,
-                    ..
-                } => (Some(identifier(name)), arg),
-                FunctionArg::ExprNamed { .. } => return Err(unsupported_syntax("this argument")),
-            };
-            match value {
-                FunctionArgExpr::Expr(value) => parsed.values.push((name, value)),
-                FunctionArgExpr::Wildcard => parsed.is_star = true,
-                _ => return Err(unsupported_syntax("this argument")),
-            }
-        }
-        for clause in &list.clauses {
-            match clause {
-                FunctionArgumentClause::OrderBy(order) => parsed.order = order,
-                _ => return Err(unsupported_syntax("this clause of a function")),
-            }
-        }
-        Ok(parsed)
-    }
-}
-
 impl ExpressionBinder<'_> {
     pub(super) fn bind_function(
         &mut self,
         function: &FunctionCall,
     ) -> Result<TypedExpression, SqlError> {
-        let parts: Vec<_> = function
-            .name
-            .0
-            .iter()
-            .filter_map(|part| part.as_ident())
-            .collect();
-        let name = parts
-            .last()
-            .map(|part| identifier(part))
-            .unwrap_or_default();
-        let is_known_schema = |schema: &str| matches!(schema, "pg_catalog" | "information_schema");
-        let is_foreign = parts.len() > 1 && !is_known_schema(&identifier(parts[parts.len() - 2]));
-        if let (FunctionArguments::Subquery(query), "array") = (&function.args, name.as_str()) {
-            return self.bind_array_subquery(query);
-        }
-        let arguments = Arguments::of(&function.args)?;
-        if parts.len() == 1
-            && let Some(special) = self.bind_keyword_function(&name, &arguments)?
-        {
-            return Ok(special);
-        }
-        let is_window = function.over.is_some();
-        let signatures = if is_foreign {
-            None
-        } else {
-            find_signatures(&name, is_window)
+        let name = &*function.name.name;
+        let schema = function.name.schema.as_deref();
+        check_arguments(&function.arguments)?;
+        let is_system = match schema {
+            None | Some("pg_catalog") => true,
+            Some(schema) => schema == "information_schema" && name.starts_with("_pg_"),
         };
-        let is_aggregate = signatures.is_some_and(|signatures| {
-            matches!(
-                signatures[0].routine,
-                Routine::Aggregate(_) | Routine::Window(_)
-            )
-        });
-        if !is_aggregate {
-            for (is_given, what) in [
-                (is_window, "OVER"),
-                (arguments.is_distinct, "DISTINCT"),
-                (!arguments.order.is_empty(), "ORDER BY"),
-                (function.filter.is_some(), "FILTER"),
-                (!function.within_group.is_empty(), "WITHIN GROUP"),
-                (arguments.is_star, "*"),
-            ] {
-                if is_given && signatures.is_some() {
-                    let message =
-                        format!("{what} specified, but {name} is not an aggregate function");
-                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-                }
+        let signatures = find_signatures(name, !function.is_within_group)
+            .filter(|_| is_system)
+            .unwrap_or_default();
+        if let Some(Routine::Aggregate(_) | Routine::Window(_)) =
+            signatures.first().map(|first| first.routine)
+        {
+            return match &function.over {
+                Some(over) => self.bind_window_call(function, signatures, over),
+                None => self.bind_aggregate(function, signatures),
+            };
+        }
+        let values = self.bind_arguments(function)?;
+        let has_names = function
+            .arguments
+            .iter()
+            .any(|argument| argument.name.is_some());
+        if has_names && !signatures.is_empty() {
+            check_plain_call(function)?;
+            return self.call_with_names(function, signatures, values);
+        }
+        let types = types_of(&values);
+        let error = match resolve_function(name, signatures, &types, function.is_variadic) {
+            Ok(resolved) => {
+                check_plain_call(function)?;
+                return self.finish_call(&resolved, values, function.is_variadic);
+            }
+            Err(error) => error,
+        };
+        if let [value] = values.as_slice()
+            && !has_names
+        {
+            let field = || find_field(value, name).filter(|_| schema.is_none());
+            if let Some(found) = self.call_as_cast(&function.name, value)?.or_else(field) {
+                check_plain_call(function)?;
+                return Ok(found);
             }
         }
-        if is_aggregate {
-            let signatures = signatures.unwrap_or_default();
-            return self.bind_aggregate(&name, signatures, function, &arguments);
+        if !signatures.is_empty() {
+            return Err(error);
         }
-        let mut values = Vec::new();
-        for (argument, value) in &arguments.values {
-            values.push((argument.clone(), self.bind(value)?));
+        if is_system && builtin::has_function(name) {
+            return Err(SqlError::unsupported(format!("function {name}")));
         }
-        let Some(signatures) = signatures else {
-            return self.bind_type_function(&name, values);
+        builtin::check_schema(schema, self.binder.environment.catalog)?;
+        Err(unknown_function(&function.name.to_string(), &types))
+    }
+
+    pub(super) fn bind_arguments(
+        &mut self,
+        function: &FunctionCall,
+    ) -> Result<Vec<TypedExpression>, SqlError> {
+        let arguments = function.arguments.iter();
+        arguments
+            .map(|argument| self.bind(&argument.value))
+            .collect()
+    }
+
+    /// Binds `type(value)`; `None` if there is no such cast.
+    fn call_as_cast(
+        &self,
+        name: &ObjectName,
+        value: &TypedExpression,
+    ) -> Result<Option<TypedExpression>, SqlError> {
+        let name = TypeName {
+            name: name.clone(),
+            modifiers: Vec::new(),
+            is_array: false,
+            position: Position::NONE,
         };
-        if values.iter().any(|(name, _)| name.is_some()) {
-            return self.call_with_names(&name, signatures, values);
+        match self.find_type(&name) {
+            // `name(row)` is a misspelled field, and no conversion to a string.
+            Ok((target, _))
+                if !value.sql_type.is_row()
+                    && target.category() != Category::Pseudo
+                    && can_convert(&value.sql_type, &target, CastContext::Explicit) =>
+            {
+                self.cast(value.clone(), &target, TypeModifier::NONE)
+                    .map(Some)
+            }
+            _ => Ok(None),
         }
-        let values: Vec<_> = values.into_iter().map(|(_, value)| value).collect();
-        let is_cast = values.len() == 1 && SqlType::from_type_name(&name).is_some();
-        if is_cast
-            && !signatures
-                .iter()
-                .any(|signature| signature.arguments.len() == 1)
-        {
-            return self.bind_type_function(
-                &name,
-                values.into_iter().map(|value| (None, value)).collect(),
-            );
+    }
+
+    /// Binds `value.name` as `name(value)`; `None` if there is no such function.
+    pub(super) fn call_as_field(
+        &mut self,
+        name: &Name,
+        value: TypedExpression,
+    ) -> Result<Option<TypedExpression>, SqlError> {
+        let signatures = find_signatures(name, true).unwrap_or_default();
+        if let Ok(resolved) = resolve_function(
+            name,
+            signatures,
+            std::slice::from_ref(&value.sql_type),
+            false,
+        ) {
+            return self.finish_call(&resolved, vec![value], false).map(Some);
         }
-        self.call_signatures(&name, signatures, values)
+        let name = ObjectName {
+            schema: None,
+            name: name.clone(),
+        };
+        self.call_as_cast(&name, &value)
     }
 
     /// Calls a function by its name.
@@ -170,23 +156,9 @@ impl ExpressionBinder<'_> {
         name: &str,
         arguments: Vec<TypedExpression>,
     ) -> Result<TypedExpression, SqlError> {
-        let signatures = find_signatures(name, false);
-        let signatures = signatures.ok_or_else(|| unknown_function(name, &[]))?;
-        self.call_signatures(name, signatures, arguments)
-    }
-
-    fn call_signatures(
-        &mut self,
-        name: &str,
-        signatures: &'static [Signature],
-        arguments: Vec<TypedExpression>,
-    ) -> Result<TypedExpression, SqlError> {
-        let types: Vec<_> = arguments
-            .iter()
-            .map(|argument| argument.sql_type.clone())
-            .collect();
-        let resolved = resolve_function(name, signatures, &types, false)?;
-        self.finish_call(&resolved, arguments)
+        let signatures = find_signatures(name, false).unwrap_or_default();
+        let resolved = resolve_function(name, signatures, &types_of(&arguments), false)?;
+        self.finish_call(&resolved, arguments, false)
     }
 
     /// Converts the arguments of a resolved function, adds defaults, and creates the call.
@@ -194,21 +166,52 @@ impl ExpressionBinder<'_> {
         &mut self,
         resolved: &Resolved,
         arguments: Vec<TypedExpression>,
+        has_variadic: bool,
     ) -> Result<TypedExpression, SqlError> {
-        let arguments = self.convert_arguments(resolved, arguments)?;
-        match resolved.signature.routine {
-            Routine::Scalar(function) => {
-                if self.binder.is_shared_definition {
-                    crate::shared::check_stored_function(&function)?;
-                }
-                // Functions with several output columns return a row.
-                Ok(call(function, arguments, resolved.result.clone()))
-            }
+        let result = resolved.result.clone();
+        let function = match resolved.signature.routine {
+            Routine::Scalar(function) => function,
             Routine::Set(function) => {
-                self.collect_set(function, arguments, resolved.result.clone())
+                let arguments = self.convert_arguments(resolved, arguments)?;
+                return self.collect_set(function, arguments, result);
             }
-            _ => Err(unsupported_syntax("an aggregate function here")),
+            _ => {
+                return Err(SqlError::unsupported(
+                    "an aggregate or window function in column notation",
+                ));
+            }
+        };
+        if self.binder.is_shared_definition {
+            crate::shared::check_stored_function(&function)?;
         }
+        if function.name == "pg_typeof"
+            && matches!(arguments[0].expression, Expression::Constant(_))
+        {
+            // A literal stays without a type.
+            return Ok(call(function, arguments, result));
+        }
+        let mut arguments = self.convert_arguments(resolved, arguments)?;
+        self.check_case_folding(function.name)?;
+        if let Some(letters) = self.case_translation(function.name) {
+            arguments.extend(letters);
+            return self.call_named("translate", arguments);
+        }
+        let is_spread = has_variadic && resolved.signature.is_variadic;
+        if is_spread
+            && arguments
+                .last()
+                .is_some_and(|last| last.sql_type.element().is_none())
+        {
+            let message = "VARIADIC argument must be an array";
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        let mut bound = call(function, arguments, result);
+        if let Expression::Call(call) = &mut bound.expression {
+            call.types.is_spread = is_spread;
+            // Only `format` takes a NULL array for an empty one.
+            call.function.is_strict |= is_spread && function.name != "format";
+        }
+        Ok(bound)
     }
 
     pub(super) fn convert_arguments(
@@ -225,7 +228,7 @@ impl ExpressionBinder<'_> {
                 argument
             };
             let value = self.convert(argument, target, CastContext::Implicit)?;
-            converted.push(value.ok_or_else(|| unsupported_syntax("this argument"))?);
+            converted.push(value.ok_or_else(|| SqlError::unsupported("this argument"))?);
         }
         for (argument, target) in resolved
             .signature
@@ -248,56 +251,37 @@ impl ExpressionBinder<'_> {
     /// Calls a function with `name => value`.
     fn call_with_names(
         &mut self,
-        name: &str,
+        function: &FunctionCall,
         signatures: &'static [Signature],
-        values: Vec<(Option<String>, TypedExpression)>,
+        values: Vec<TypedExpression>,
     ) -> Result<TypedExpression, SqlError> {
-        let types: Vec<_> = values
+        let names: Vec<_> = function
+            .arguments
             .iter()
-            .map(|(_, value)| value.sql_type.clone())
+            .map(|argument| argument.name.as_deref())
             .collect();
-        let has_names = |signature: &&Signature| {
-            values.iter().all(|(name, _)| {
-                let is_same = |known: &str| name.as_ref().is_none_or(|name| name == known);
-                signature
-                    .arguments
-                    .iter()
-                    .any(|argument| is_same(argument.name))
-            })
-        };
-        let signature = signatures.iter().find(has_names);
-        let signature = signature.ok_or_else(|| unknown_function(name, &types))?;
-        let mut ordered: Vec<Option<TypedExpression>> = vec![None; signature.arguments.len()];
-        for (index, (name, value)) in values.into_iter().enumerate() {
-            let position = match &name {
-                Some(name) => signature
-                    .arguments
-                    .iter()
-                    .position(|argument| argument.name == name),
-                None => Some(index),
-            };
-            if let Some(slot) = position.and_then(|position| ordered.get_mut(position)) {
-                *slot = Some(value);
-            }
+        let (resolved, positions) = resolve_named(
+            &function.name.name,
+            signatures,
+            &names,
+            &types_of(&values),
+            function.is_variadic,
+        )?;
+        let mut ordered = vec![None; resolved.arguments.len()];
+        for (position, value) in positions.into_iter().zip(values) {
+            ordered[position] = Some(value);
         }
         let arguments =
             ordered
                 .into_iter()
-                .zip(&signature.arguments)
-                .map(|(value, argument)| match (value, argument.default) {
-                    (Some(value), _) => Ok(value),
-                    (None, Some(default)) => {
-                        let value =
-                            parse_text(default, &argument.sql_type, self.binder.environment)?;
-                        Ok(TypedExpression::new(
-                            Expression::Constant(value),
-                            argument.sql_type.clone(),
-                        ))
-                    }
-                    (None, None) => Err(unknown_function(name, &types)),
+                .zip(&resolved.signature.arguments)
+                .map(|(value, declared)| {
+                    value.unwrap_or_else(|| TypedExpression {
+                        sql_type: SqlType::Unknown,
+                        ..super::literal::text_constant(declared.default.unwrap_or_default())
+                    })
                 });
-        let arguments = arguments.collect::<Result<_, _>>()?;
-        self.call_signatures(name, signatures, arguments)
+        self.finish_call(&resolved, arguments.collect(), function.is_variadic)
     }
 
     fn collect_set(
@@ -308,7 +292,12 @@ impl ExpressionBinder<'_> {
     ) -> Result<TypedExpression, SqlError> {
         let is_allowed = matches!(
             self.clause,
-            Clause::Select | Clause::OrderBy | Clause::GroupBy | Clause::FromFunction
+            Clause::Select
+                | Clause::OrderBy
+                | Clause::GroupBy
+                | Clause::FromFunction
+                | Clause::InsertedRow
+                | Clause::WindowDefinition
         );
         if !is_allowed {
             let message = format!(
@@ -323,8 +312,7 @@ impl ExpressionBinder<'_> {
             types,
             arguments,
         };
-        self.collected.sets.push(set);
-        let index = self.collected.sets.len() - 1;
+        let index = collect(&mut self.collected.sets, set);
         Ok(TypedExpression::new(
             Expression::Pending(Pending::Set(index)),
             result,
@@ -332,11 +320,61 @@ impl ExpressionBinder<'_> {
     }
 }
 
-fn find_signatures(name: &str, is_window: bool) -> Option<&'static [Signature]> {
+pub(super) fn types_of(values: &[TypedExpression]) -> Vec<SqlType> {
+    values.iter().map(|value| value.sql_type.clone()).collect()
+}
+
+/// Checks the number and the names of the arguments.
+fn check_arguments(arguments: &[Argument]) -> Result<(), SqlError> {
+    if arguments.len() > ARGUMENT_COUNT_MAX {
+        let message = format!("cannot pass more than {ARGUMENT_COUNT_MAX} arguments to a function");
+        return Err(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, message));
+    }
+    let mut names = Vec::new();
+    for argument in arguments {
+        let message = match &argument.name {
+            Some(name) if names.contains(&name) => {
+                format!("argument name \"{name}\" used more than once")
+            }
+            None if !names.is_empty() => {
+                "positional argument cannot follow named argument".to_owned()
+            }
+            name => {
+                names.extend(name);
+                continue;
+            }
+        };
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at_expression(&argument.value));
+    }
+    Ok(())
+}
+
+/// Rejects the clauses that only aggregate and window functions have.
+fn check_plain_call(function: &FunctionCall) -> Result<(), SqlError> {
+    let clauses = [
+        (function.is_star, "*"),
+        (function.is_distinct, "DISTINCT"),
+        (function.is_within_group, "WITHIN GROUP"),
+        (!function.order.is_empty(), "ORDER BY"),
+        (function.filter.is_some(), "FILTER"),
+        (function.over.is_some(), "OVER"),
+    ];
+    let Some((_, clause)) = clauses.iter().find(|(is_given, _)| *is_given) else {
+        return Ok(());
+    };
+    let message = format!(
+        "{clause} specified, but {} is not an aggregate function",
+        function.name
+    );
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
+}
+
+/// Returns the overloads of a name. `rank` and others are both window functions and aggregates.
+pub(crate) fn find_signatures(name: &str, prefers_window: bool) -> Option<&'static [Signature]> {
     let registry = &*REGISTRY;
     let windows = registry.windows.get(name);
     let functions = registry.functions.get(name);
-    let found = if is_window {
+    let found = if prefers_window {
         windows.or(functions)
     } else {
         functions.or(windows)

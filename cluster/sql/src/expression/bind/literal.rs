@@ -1,42 +1,29 @@
-//! Literals, parameters and typed strings.
+//! Literals and parameters.
 
+use pyralog_parser::ast::Literal;
 use pyralog_types::{Datum, Numeric, SqlError, SqlState};
-use sqlparser::ast::{DateTimeField, Expr, Interval, TypedString, Value};
 
-use super::{ExpressionBinder, unsupported_syntax};
+use super::ExpressionBinder;
 use crate::expression::convert::new_text;
 use crate::expression::{Expression, TypedExpression};
-use crate::sql_type::{SqlType, TypeModifier};
+use crate::sql_type::SqlType;
 
 /// Maximum number of parameters: the protocol counts them with 16 bits.
 const PARAMETER_COUNT_MAX: usize = 65_535;
 
-impl ExpressionBinder<'_> {
-    pub(super) fn bind_value(&self, value: &Value) -> Result<TypedExpression, SqlError> {
-        match value {
-            Value::Number(digits, _) => number(digits),
-            Value::Boolean(value) => Ok(TypedExpression::bool(Expression::Constant(Datum::Bool(
-                *value,
-            )))),
-            Value::Null => Ok(TypedExpression::new(Expression::NULL, SqlType::Unknown)),
-            Value::Placeholder(name) => self.parameter(name),
-            Value::SingleQuotedString(text)
-            | Value::EscapedStringLiteral(text)
-            | Value::UnicodeStringLiteral(text)
-            | Value::NationalStringLiteral(text) => string(text),
-            Value::DollarQuotedString(text) => string(&text.value),
-            _ => Err(unsupported_syntax("this kind of literal")),
-        }
-    }
+pub(super) fn bind_literal(literal: &Literal) -> Result<TypedExpression, SqlError> {
+    let (datum, sql_type) = match literal {
+        Literal::Null => (Datum::Null, SqlType::Unknown),
+        Literal::Bool(value) => (Datum::Bool(*value), SqlType::Bool),
+        Literal::Integer(number) => (Datum::Int4(*number), SqlType::Int4),
+        Literal::Number(digits) => return number(digits),
+        Literal::String(text) => return string(text),
+    };
+    Ok(TypedExpression::new(Expression::Constant(datum), sql_type))
+}
 
-    fn parameter(&self, name: &str) -> Result<TypedExpression, SqlError> {
-        let number = name
-            .strip_prefix('$')
-            .and_then(|number| number.parse().ok());
-        let number: usize = number.ok_or_else(|| {
-            let message = format!("syntax error at or near \"{name}\"");
-            SqlError::new(SqlState::SYNTAX_ERROR, message)
-        })?;
+impl ExpressionBinder<'_> {
+    pub(super) fn bind_parameter(&self, number: usize) -> Result<TypedExpression, SqlError> {
         if number == 0 || number > PARAMETER_COUNT_MAX {
             let message = format!("there is no parameter ${number}");
             return Err(SqlError::new(SqlState::UNDEFINED_PARAMETER, message));
@@ -51,52 +38,22 @@ impl ExpressionBinder<'_> {
             sql_type,
         ))
     }
-
-    /// Binds `date '2024-05-17'`.
-    pub(super) fn bind_typed_string(
-        &self,
-        typed: &TypedString,
-    ) -> Result<TypedExpression, SqlError> {
-        let (sql_type, modifier) = self.find_type(&typed.data_type)?;
-        let text = self.bind_value(&typed.value.value)?;
-        self.cast(text, &sql_type, modifier)
-    }
-
-    /// Binds `interval '1 day'` and `interval '1' day`.
-    pub(super) fn bind_interval(
-        &mut self,
-        interval: &Interval,
-    ) -> Result<TypedExpression, SqlError> {
-        let Expr::Value(value) = &*interval.value else {
-            return Err(unsupported_syntax("INTERVAL before an expression"));
-        };
-        let literal = self.bind_value(&value.value)?;
-        let Expression::Constant(Datum::Text(text)) = &literal.expression else {
-            return Err(unsupported_syntax("INTERVAL before this literal"));
-        };
-        let unit = interval
-            .last_field
-            .as_ref()
-            .or(interval.leading_field.as_ref());
-        let is_number = text.trim().parse::<f64>().is_ok();
-        let literal = match unit.filter(|_| is_number) {
-            Some(unit) => string(&format!("{} {}", text.trim(), unit_name(unit)?))?,
-            None => literal,
-        };
-        self.cast(literal, &SqlType::Interval, TypeModifier::NONE)
-    }
 }
 
-fn unit_name(field: &DateTimeField) -> Result<&'static str, SqlError> {
-    Ok(match field {
-        DateTimeField::Year | DateTimeField::Years => "year",
-        DateTimeField::Month | DateTimeField::Months => "month",
-        DateTimeField::Day | DateTimeField::Days => "day",
-        DateTimeField::Hour | DateTimeField::Hours => "hour",
-        DateTimeField::Minute | DateTimeField::Minutes => "minute",
-        DateTimeField::Second | DateTimeField::Seconds => "second",
-        _ => return Err(unsupported_syntax("this field of INTERVAL")),
-    })
+/// Binds the literal of `interval '1' day`. `fields` is the mask of the type.
+pub(super) fn interval_literal(text: &str, fields: i32) -> Result<TypedExpression, SqlError> {
+    const UNITS: [(i32, &str); 6] = [
+        (12, "second"),
+        (11, "minute"),
+        (10, "hour"),
+        (3, "day"),
+        (1, "month"),
+        (2, "year"),
+    ];
+    match UNITS.iter().find(|(bit, _)| fields >> bit & 1 == 1) {
+        Some((_, unit)) if text.trim().parse::<f64>().is_ok() => string(&format!("{text} {unit}")),
+        _ => string(text),
+    }
 }
 
 fn string(text: &str) -> Result<TypedExpression, SqlError> {
@@ -114,7 +71,7 @@ pub(super) fn text_constant(text: &str) -> TypedExpression {
 }
 
 /// Binds a number: the first of `integer`, `bigint` and `numeric` that holds it.
-pub(super) fn number(digits: &str) -> Result<TypedExpression, SqlError> {
+fn number(digits: &str) -> Result<TypedExpression, SqlError> {
     let (datum, sql_type) = match (digits.parse(), digits.parse()) {
         (Ok(number), _) => (Datum::Int4(number), SqlType::Int4),
         (_, Ok(number)) => (Datum::Int8(number), SqlType::Int8),

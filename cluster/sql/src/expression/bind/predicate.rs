@@ -1,59 +1,72 @@
-//! Predicates: `IS`, `BETWEEN`, `IN`, `ANY`, `LIKE` and `CASE`.
+//! Predicates: `IS`, `BETWEEN`, `IN`, `ANY` and `CASE`.
 
+use pyralog_parser::ast::{CaseBranch, Expr, ExprKind, Literal, ValueTest};
 use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, ValueWithSpan};
 
-use super::operator::{negate, row_fields, symbol};
-use super::{ExpressionBinder, call, unsupported_syntax};
+use super::operator::negate_if;
+use super::row::{check_lengths, row_fields};
+use super::{ExpressionBinder, call};
+use crate::expression::coerce::list_element_type;
 use crate::expression::functions::array;
-use crate::expression::resolve::resolve_operator;
-use crate::expression::{
-    CastContext, Comparison, Expression, Operator, Quantified, TypedExpression, common_type,
-};
-use crate::sql_type::SqlType;
+use crate::expression::{Expression, Quantified, TypedExpression};
+use crate::sql_type::{SqlType, TypeModifier};
+
+fn is_null(value: TypedExpression) -> Expression {
+    Expression::IsNull(Box::new(value.expression))
+}
+
+/// Joins conditions with `OR`.
+fn any(mut conditions: Vec<Expression>) -> Expression {
+    if conditions.len() == 1 {
+        return conditions.remove(0);
+    }
+    Expression::Or(conditions)
+}
 
 impl ExpressionBinder<'_> {
-    pub(super) fn bind_null_test(
+    pub(super) fn bind_test(
         &mut self,
         operand: &Expr,
-        is_null: bool,
+        test: ValueTest,
+        is_negated: bool,
     ) -> Result<TypedExpression, SqlError> {
-        let test = |value: TypedExpression| {
-            let test = Expression::IsNull(Box::new(value.expression));
-            if is_null {
-                test
-            } else {
-                Expression::Not(Box::new(test))
-            }
+        let (word, expected) = match test {
+            ValueTest::Null => return self.bind_null_test(operand, is_negated),
+            ValueTest::True => ("TRUE", Some(true)),
+            ValueTest::False => ("FALSE", Some(false)),
+            ValueTest::Unknown => ("UNKNOWN", None),
         };
-        if let Some(fields) = row_fields(operand) {
-            // A row is NULL if all its fields are, and not NULL if none is.
-            let tests = self.bind_all(fields)?.into_iter().map(test);
-            return Ok(TypedExpression::bool(Expression::And(tests.collect())));
-        }
-        let value = self.bind(operand)?;
-        let value = self.known(value)?;
-        Ok(TypedExpression::bool(test(value)))
-    }
-
-    pub(super) fn bind_truth_test(
-        &mut self,
-        operand: &Expr,
-        expected: Option<bool>,
-        is_expected: bool,
-        construct: &str,
-    ) -> Result<TypedExpression, SqlError> {
-        let value = self.bind(operand)?;
-        let value = Box::new(self.to_bool(value, construct)?.expression);
+        let not = if is_negated { "NOT " } else { "" };
+        let value = Box::new(self.bind_bool(operand, &format!("IS {not}{word}"))?);
         let test = match expected {
             Some(expected) => Expression::IsBool(value, expected),
             None => Expression::IsNull(value),
         };
-        Ok(TypedExpression::bool(if is_expected {
-            test
-        } else {
-            Expression::Not(Box::new(test))
-        }))
+        Ok(negate_if(is_negated, test))
+    }
+
+    /// Binds `IS [NOT] NULL`. A row is NULL if all its fields are, and not NULL if none is.
+    fn bind_null_test(
+        &mut self,
+        operand: &Expr,
+        is_negated: bool,
+    ) -> Result<TypedExpression, SqlError> {
+        let test_all = |values: Vec<TypedExpression>| {
+            let tests = values
+                .into_iter()
+                .map(|value| negate_if(is_negated, is_null(value)).expression);
+            TypedExpression::bool(Expression::And(tests.collect()))
+        };
+        if let Some(fields) = row_fields(operand) {
+            return Ok(test_all(self.bind_list(fields)?));
+        }
+        let value = self.bind(operand)?;
+        match &value.sql_type {
+            SqlType::Row(fields) if !(fields.is_empty() && is_negated) => {
+                self.share(value, |this, row| Ok(test_all(this.split_row(&row)?)))
+            }
+            _ => Ok(negate_if(is_negated, is_null(self.known(value)?))),
+        }
     }
 
     pub(super) fn bind_distinct(
@@ -62,13 +75,26 @@ impl ExpressionBinder<'_> {
         right: &Expr,
         is_negated: bool,
     ) -> Result<TypedExpression, SqlError> {
-        let operands = vec![self.bind(left)?, self.bind(right)?];
-        let (operands, ..) = self.resolve("=", operands)?;
-        let mut test = call(array::DISTINCT, operands, SqlType::Bool);
-        if is_negated {
-            test.expression = Expression::Not(Box::new(test.expression));
+        for (value, other) in [(left, right), (right, left)] {
+            // This needs no operator, and does not look into rows.
+            if matches!(other.kind, ExprKind::Literal(Literal::Null)) {
+                let value = self.bind(value)?;
+                return Ok(negate_if(!is_negated, is_null(self.known(value)?)));
+            }
         }
-        Ok(test)
+        let (left, right) = match (row_fields(left), row_fields(right)) {
+            (Some(left), Some(right)) => (self.bind_list(left)?, self.bind_list(right)?),
+            _ => (vec![self.bind(left)?], vec![self.bind(right)?]),
+        };
+        check_lengths(&left, &right)?;
+        let tests = left.into_iter().zip(right).map(|(left, right)| {
+            let (operands, ..) = self.resolve("=", vec![left, right])?;
+            Ok(call(array::DISTINCT, operands, SqlType::Bool).expression)
+        });
+        Ok(negate_if(
+            is_negated,
+            any(tests.collect::<Result<_, SqlError>>()?),
+        ))
     }
 
     pub(super) fn bind_between(
@@ -76,32 +102,33 @@ impl ExpressionBinder<'_> {
         value: &Expr,
         low: &Expr,
         high: &Expr,
-        is_negated: bool,
-    ) -> Result<TypedExpression, SqlError> {
-        let (low, is_symmetric) = match low {
-            Expr::Prefixed { value, .. } => (&**value, true),
-            low => (low, false),
+        is_symmetric: bool,
+    ) -> Result<Expression, SqlError> {
+        let orders: &[[&str; 2]] = if is_symmetric {
+            &[[">=", "<="], ["<=", ">="]]
+        } else {
+            &[[">=", "<="]]
         };
+        let mut tests = Vec::new();
+        if let Some(fields) = row_fields(value) {
+            let fields = self.bind_list(fields)?;
+            for [first, second] in orders {
+                let low = self.operate_on_row(self.copy_fields(&fields)?, first, low)?;
+                let high = self.operate_on_row(self.copy_fields(&fields)?, second, high)?;
+                tests.push(Expression::And(vec![low.expression, high.expression]));
+            }
+            return Ok(any(tests));
+        }
         let (value, low, high) = (self.bind(value)?, self.bind(low)?, self.bind(high)?);
-        self.share(value, |binder, value| {
-            let between = |low: TypedExpression, high: TypedExpression| {
-                let low = binder.operate(">=", vec![value.clone(), low])?;
-                let high = binder.operate("<=", vec![value.clone(), high])?;
-                let test = Expression::And(vec![low.expression, high.expression]);
-                Ok::<_, SqlError>(test)
-            };
-            let test = if is_symmetric {
-                let other = between(binder.binder.copy(&high)?, binder.binder.copy(&low)?)?;
-                Expression::Or(vec![between(low, high)?, other])
-            } else {
-                between(low, high)?
-            };
-            Ok(TypedExpression::bool(if is_negated {
-                negate(test)
-            } else {
-                test
-            }))
-        })
+        let test = self.share(value, |this, value| {
+            for [first, second] in orders {
+                let low = this.operate(first, vec![value.clone(), this.binder.copy(&low)?])?;
+                let high = this.operate(second, vec![value.clone(), this.binder.copy(&high)?])?;
+                tests.push(Expression::And(vec![low.expression, high.expression]));
+            }
+            Ok(TypedExpression::bool(any(tests)))
+        })?;
+        Ok(test.expression)
     }
 
     /// Binds an expression that uses a value several times, so that it is evaluated once.
@@ -126,101 +153,52 @@ impl ExpressionBinder<'_> {
         &mut self,
         value: &Expr,
         list: &[Expr],
-        is_negated: bool,
-    ) -> Result<TypedExpression, SqlError> {
-        if let Some(left) = row_fields(value) {
-            let left = self.bind_all(left)?;
-            let mut tests = Vec::new();
-            for row in list {
-                let fields =
-                    row_fields(row).ok_or_else(|| unsupported_syntax("a row IN other values"))?;
-                if fields.len() != left.len() {
-                    let message = "unequal number of entries in row expressions";
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-                }
-                let fields = self.bind_all(fields)?;
-                let left = left.iter().map(|left| self.binder.copy(left));
-                let left = left.collect::<Result<_, _>>()?;
-                let test = self.compare_rows(Comparison::Equal, left, fields)?;
+    ) -> Result<Expression, SqlError> {
+        let mut tests = Vec::new();
+        if let Some(fields) = row_fields(value) {
+            let fields = self.bind_list(fields)?;
+            for item in list {
+                let left = self.copy_fields(&fields)?;
+                let test = if row_fields(item).is_some() {
+                    self.operate_on_row(left, "=", item)?
+                } else {
+                    self.operate_on_record(left, "=", item)?
+                };
                 tests.push(test.expression);
             }
-            let test = Expression::Or(tests);
-            return Ok(TypedExpression::bool(if is_negated {
-                negate(test)
-            } else {
-                test
-            }));
+            return Ok(any(tests));
         }
         let value = self.bind(value)?;
-        let items = self.bind_all(list)?;
-        let types = items
-            .iter()
-            .map(|item| &item.sql_type)
-            .chain([&value.sql_type]);
-        let is_constant = items
-            .iter()
-            .all(|item| item.expression.is_row_independent());
-        if let Ok(common) = common_type(types)
-            && is_constant
-            && items.len() > 1
+        let mut items = self.bind_all(list)?;
+        // Items without columns form an array, which the optimizer can turn into keys of an index.
+        let fixed = items.iter().filter(|item| !item.expression.has_columns());
+        let mut array = None;
+        if let Some(element) = list_element_type(&value.sql_type, fixed.map(|item| &item.sql_type))
         {
-            // Compare with an array, which the optimizer can turn into keys of an index.
-            let items = items.into_iter().map(|item| {
-                let converted = self.convert(item, &common, CastContext::Implicit)?;
-                converted.ok_or_else(|| unsupported_syntax("this IN list"))
-            });
-            let items = items.collect::<Result<Vec<_>, _>>()?;
-            let array = call(array::ARRAY, items, common.array_of());
-            let test = self.quantify(value, "=", array, false)?;
-            return Ok(TypedExpression::bool(if is_negated {
-                negate(test)
-            } else {
-                test
-            }));
+            let elements = items
+                .extract_if(.., |item| !item.expression.has_columns())
+                .map(|item| self.cast(item, &element, TypeModifier::NONE))
+                .collect::<Result<_, _>>()?;
+            let elements = call(array::ARRAY, elements, element.array_of());
+            if items.is_empty() {
+                return self.quantify(value, "=", elements, false);
+            }
+            array = Some(elements);
         }
-        self.share(value, |binder, value| {
-            let tests = items.into_iter().map(|item| {
-                let test = binder.operate("=", vec![value.clone(), item])?;
-                Ok(test.expression)
-            });
-            let mut tests = tests.collect::<Result<Vec<_>, SqlError>>()?;
-            let test = if tests.len() == 1 {
-                tests.remove(0)
-            } else {
-                Expression::Or(tests)
-            };
-            Ok(TypedExpression::bool(if is_negated {
-                negate(test)
-            } else {
-                test
-            }))
-        })
+        let test = self.share(value, |this, value| {
+            if let Some(array) = array {
+                tests.push(this.quantify(value.clone(), "=", array, false)?);
+            }
+            for item in items {
+                tests.push(this.operate("=", vec![value.clone(), item])?.expression);
+            }
+            Ok(TypedExpression::bool(any(tests)))
+        })?;
+        Ok(test.expression)
     }
 
-    /// Binds `value operator ANY (array)`, or with a subquery.
-    pub(super) fn bind_quantified(
-        &mut self,
-        left: &Expr,
-        operator: &BinaryOperator,
-        right: &Expr,
-        is_all: bool,
-    ) -> Result<TypedExpression, SqlError> {
-        let symbol = symbol(operator)?;
-        let mut inner = right;
-        while let Expr::Nested(nested) = inner {
-            inner = nested;
-        }
-        if let Expr::Subquery(query) = inner {
-            return self.quantify_subquery(left, &symbol, query, is_all);
-        }
-        let left = self.bind(left)?;
-        let array = self.bind(right)?;
-        Ok(TypedExpression::bool(
-            self.quantify(left, &symbol, array, is_all)?,
-        ))
-    }
-
-    fn quantify(
+    /// Binds `left operator ANY (array)` or `ALL`.
+    pub(super) fn quantify(
         &self,
         left: TypedExpression,
         symbol: &str,
@@ -235,23 +213,18 @@ impl ExpressionBinder<'_> {
                 SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
             })?
         };
-        let types = [left.sql_type.clone(), element];
-        let resolved = resolve_operator(symbol, &types)?;
-        if resolved.result != SqlType::Bool {
+        let element = TypedExpression::new(Expression::NULL, element);
+        let (mut operands, operator, result) = self.resolve(symbol, vec![left, element])?;
+        if result != SqlType::Bool {
             let message = "op ANY/ALL (array) requires operator to yield boolean";
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         }
-        // The operator sees values of the converted types.
-        let probe =
-            |sql_type: &SqlType| TypedExpression::new(Expression::Column(0), sql_type.clone());
-        let probes = resolved.arguments.iter().map(probe).collect();
-        let (probes, operator, _) = self.resolve(symbol, probes)?;
-        let left = self.convert(left, &probes[0].sql_type, CastContext::Explicit)?;
-        let target = probes[1].sql_type.clone().array_of();
-        let array = self.convert(array, &target, CastContext::Explicit)?;
-        let (Some(left), Some(array)) = (left, array) else {
-            return Err(unsupported_syntax("this operand of ANY or ALL"));
-        };
+        let (element, left) = (operands.remove(1).sql_type, operands.remove(0));
+        if matches!(element, SqlType::Array(_)) {
+            let message = format!("could not find array type for data type {element}");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+        }
+        let array = self.cast(array, &element.array_of(), TypeModifier::NONE)?;
         Ok(Expression::Quantified(Box::new(Quantified {
             left: left.expression,
             operator,
@@ -260,81 +233,20 @@ impl ExpressionBinder<'_> {
         })))
     }
 
-    /// Finds the operator that compares a value with the columns of a subquery.
-    pub(super) fn comparison_operator(
-        &self,
-        symbol: &str,
-        left: TypedExpression,
-        right: &SqlType,
-    ) -> Result<(Expression, Operator, SqlType), SqlError> {
-        let right = TypedExpression::new(Expression::Column(0), right.clone());
-        let (operands, operator, _) = self.resolve(symbol, vec![left, right])?;
-        let mut operands = operands.into_iter();
-        let (Some(left), Some(right)) = (operands.next(), operands.next()) else {
-            return Err(unsupported_syntax("this operator"));
-        };
-        Ok((left.expression, operator, right.sql_type))
-    }
-
-    pub(super) fn bind_like(
-        &mut self,
-        symbol: &str,
-        is_negated: bool,
-        is_any: bool,
-        value: &Expr,
-        pattern: &Expr,
-        escape: Option<&ValueWithSpan>,
-    ) -> Result<TypedExpression, SqlError> {
-        let value = self.bind(value)?;
-        let mut pattern = self.bind(pattern)?;
-        if let Some(escape) = escape {
-            let escape = self.bind_value(&escape.value)?;
-            pattern = self.call_named("like_escape", vec![pattern, escape])?;
-        }
-        let test = if is_any {
-            self.quantify(value, symbol, pattern, false)?
-        } else {
-            let symbol = if is_negated {
-                format!("!{symbol}")
-            } else {
-                symbol.to_owned()
-            };
-            return self.operate(&symbol, vec![value, pattern]);
-        };
-        Ok(TypedExpression::bool(if is_negated {
-            negate(test)
-        } else {
-            test
-        }))
-    }
-
-    pub(super) fn bind_similar(
-        &mut self,
-        is_negated: bool,
-        value: &Expr,
-        pattern: &Expr,
-        escape: Option<&ValueWithSpan>,
-    ) -> Result<TypedExpression, SqlError> {
-        let value = self.bind(value)?;
-        let mut arguments = vec![self.bind(pattern)?];
-        if let Some(escape) = escape {
-            arguments.push(self.bind_value(&escape.value)?);
-        }
-        let pattern = self.call_named("similar_to_escape", arguments)?;
-        self.operate(if is_negated { "!~" } else { "~" }, vec![value, pattern])
-    }
-
     pub(super) fn bind_case(
         &mut self,
         operand: Option<&Expr>,
-        conditions: &[CaseWhen],
+        conditions: &[CaseBranch],
         otherwise: Option<&Expr>,
     ) -> Result<TypedExpression, SqlError> {
-        let operand = operand.map(|operand| self.bind(operand)).transpose()?;
+        let operand = operand
+            .map(|operand| self.bind_independent(operand))
+            .transpose()?;
         let operand = operand.map(|operand| self.known(operand)).transpose()?;
         let Some(operand) = operand else {
             return self.bind_branches(None, conditions, otherwise);
         };
+        self.check_no_set(&operand.expression, "CASE")?;
         self.share(operand, |binder, operand| {
             binder.bind_branches(Some(&operand), conditions, otherwise)
         })
@@ -343,18 +255,18 @@ impl ExpressionBinder<'_> {
     fn bind_branches(
         &mut self,
         operand: Option<&TypedExpression>,
-        conditions: &[CaseWhen],
+        conditions: &[CaseBranch],
         otherwise: Option<&Expr>,
     ) -> Result<TypedExpression, SqlError> {
         let mut tests = Vec::new();
         let mut results = Vec::new();
         for branch in conditions {
-            let condition = self.bind(&branch.condition)?;
-            let condition = match operand {
-                Some(operand) => self.operate("=", vec![operand.clone(), condition])?,
-                None => self.to_bool(condition, "CASE/WHEN")?,
-            };
-            tests.push(condition.expression);
+            tests.push(if let Some(operand) = operand {
+                let other = self.bind_independent(&branch.condition)?;
+                self.operate("=", vec![operand.clone(), other])?.expression
+            } else {
+                self.bind_bool(&branch.condition, "CASE/WHEN")?
+            });
             results.push(self.bind(&branch.result)?);
         }
         // PostgreSQL considers the type of ELSE first.
@@ -366,8 +278,10 @@ impl ExpressionBinder<'_> {
         let (mut results, common, modifier) = self.unify(results, "CASE")?;
         let otherwise = results.remove(0);
         let branches = tests.into_iter().zip(results).collect();
+        let expression = Expression::Case(branches, Box::new(otherwise));
+        self.check_no_set(&expression, "CASE")?;
         Ok(TypedExpression {
-            expression: Expression::Case(branches, Box::new(otherwise)),
+            expression,
             sql_type: common,
             modifier,
         })

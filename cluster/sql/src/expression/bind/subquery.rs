@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Expr, Query};
 use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{Expr, Query};
 
+use super::row::{check_row_operator, check_row_result, row_fields};
 use super::{ExpressionBinder, call};
 use crate::expression::functions::array;
 use crate::expression::{Expression, Operator, Subquery, SubqueryKind, TypedExpression};
@@ -27,9 +28,14 @@ impl ExpressionBinder<'_> {
         Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
     }
 
-    fn subquery(kind: SubqueryKind, query: BoundQuery, captures: Vec<Expression>) -> Expression {
+    fn subquery(
+        kind: SubqueryKind,
+        mut query: BoundQuery,
+        captures: Vec<Expression>,
+    ) -> Expression {
         Expression::Subquery(Box::new(Subquery {
             kind,
+            is_volatile: !captures.is_empty() && query.plan.has_volatile(),
             plan: Arc::new(query.plan),
             captures,
         }))
@@ -55,41 +61,34 @@ impl ExpressionBinder<'_> {
     ) -> Result<TypedExpression, SqlError> {
         let (bound, captures) = self.bind_query(query)?;
         Self::single_column(&bound)?;
-        let element = bound.columns[0].sql_type.clone();
-        let array_type = if element.element().is_some() {
-            element
-        } else {
-            element.array_of()
-        };
-        let array = Self::subquery(SubqueryKind::Array, bound, captures);
-        Ok(TypedExpression::new(array, array_type))
+        let column = bound.columns[0].clone();
+        let values = Self::subquery(SubqueryKind::Array, bound, captures);
+        let mut array = TypedExpression::new(values, column.sql_type.clone().array_of());
+        if matches!(column.sql_type, SqlType::Array(_)) {
+            array = call(array::STACK, vec![array], column.sql_type);
+        }
+        array.modifier = column.modifier;
+        Ok(array)
     }
 
-    pub(super) fn bind_exists(
-        &mut self,
-        query: &Query,
-        is_negated: bool,
-    ) -> Result<TypedExpression, SqlError> {
+    pub(super) fn bind_exists(&mut self, query: &Query) -> Result<TypedExpression, SqlError> {
         let (bound, captures) = self.bind_query(query)?;
         let exists = Self::subquery(SubqueryKind::Exists, bound, captures);
-        Ok(TypedExpression::bool(if is_negated {
-            Expression::Not(Box::new(exists))
-        } else {
-            exists
-        }))
+        Ok(TypedExpression::bool(exists))
     }
 
-    pub(super) fn bind_in_subquery(
+    /// Binds a subquery whose only row is compared with one of `length` fields.
+    pub(crate) fn bind_row_subquery(
         &mut self,
-        value: &Expr,
         query: &Query,
-        is_negated: bool,
+        length: usize,
     ) -> Result<TypedExpression, SqlError> {
-        let mut test = self.quantify_subquery(value, "=", query, false)?;
-        if is_negated {
-            test.expression = Expression::Not(Box::new(test.expression));
-        }
-        Ok(test)
+        let (mut bound, captures) = self.bind_query(query)?;
+        check_width(&bound, length)?;
+        let row = self.build_row((0..length).map(|index| bound.column(index)).collect())?;
+        bound.plan = bound.plan.project(vec![row.expression]);
+        let value = Self::subquery(SubqueryKind::Scalar, bound, captures);
+        Ok(TypedExpression::new(value, row.sql_type))
     }
 
     /// Binds `value operator ANY (query)`, where the value may be a row.
@@ -100,34 +99,24 @@ impl ExpressionBinder<'_> {
         query: &Query,
         is_all: bool,
     ) -> Result<TypedExpression, SqlError> {
-        let mut inner = value;
-        while let Expr::Nested(nested) = inner {
-            inner = nested;
-        }
-        let left = match inner {
-            Expr::Tuple(fields) => self.bind_all(fields)?,
-            other => vec![self.bind(other)?],
-        };
         let (mut bound, captures) = self.bind_query(query)?;
-        if left.len() != bound.columns.len() {
-            let problem = if bound.columns.len() > left.len() {
-                "many"
-            } else {
-                "few"
-            };
-            let message = format!("subquery has too {problem} columns");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
+        let left = match row_fields(value) {
+            Some(fields) => self.bind_list(fields)?,
+            None => vec![self.bind(value)?],
+        };
+        check_width(&bound, left.len())?;
         let mut operands = Vec::new();
         let mut operators = Vec::new();
         let mut targets = Vec::new();
-        for (value, column) in left.into_iter().zip(&bound.columns) {
-            let (operand, operator, target) =
-                self.comparison_operator(symbol, value, &column.sql_type)?;
-            operands.push(operand);
+        for (index, value) in left.into_iter().enumerate() {
+            let (mut pair, operator, result) =
+                self.resolve(symbol, vec![value, bound.column(index)])?;
+            check_row_result(&result)?;
+            targets.push(pair.remove(1).sql_type);
+            operands.push(pair.remove(0).expression);
             operators.push(operator);
-            targets.push(target);
         }
+        check_row_operator(symbol, operands.len())?;
         bound.convert_columns(self, &targets)?;
         let kind = SubqueryKind::Quantified {
             left: operands,
@@ -136,11 +125,15 @@ impl ExpressionBinder<'_> {
         };
         Ok(TypedExpression::bool(Self::subquery(kind, bound, captures)))
     }
+}
 
-    /// Returns a row of values, for a relation that is used as one.
-    pub(crate) fn row_of(fields: Vec<TypedExpression>, row_type: SqlType) -> TypedExpression {
-        call(array::ROW, fields, row_type)
-    }
+fn check_width(query: &BoundQuery, expected: usize) -> Result<(), SqlError> {
+    let message = match query.columns.len().cmp(&expected) {
+        std::cmp::Ordering::Equal => return Ok(()),
+        std::cmp::Ordering::Less => "subquery has too few columns",
+        std::cmp::Ordering::Greater => "subquery has too many columns",
+    };
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
 }
 
 impl PartialEq for Operator {

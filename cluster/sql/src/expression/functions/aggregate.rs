@@ -411,7 +411,7 @@ impl AggregateState {
                 text_datum(joined.map_err(|_| unexpected(&Datum::Null))?)
             }
             Accumulator::Values(values) if values.is_empty() => Ok(Datum::Null),
-            Accumulator::Values(values) => finish_values(name, &values, direct),
+            Accumulator::Values(values) => finish_values(name, &values, direct, types),
         }
     }
 }
@@ -440,9 +440,10 @@ fn finish_pairs(name: &str, pairs: &Pairs) -> Datum {
     }
 }
 
-fn finish_values(name: &str, values: &[Datum], direct: &[Datum]) -> Outcome {
+fn finish_values(name: &str, values: &[Datum], direct: &[Datum], types: &CallTypes) -> Outcome {
     match name {
-        "array_agg" => array::build_nested(values),
+        "array_agg" if types.arguments[0].element().is_some() => array::stack(values),
+        "array_agg" => array::build(values.to_vec()),
         "json_agg" => json::aggregate_array(values, false),
         "jsonb_agg" => json::aggregate_array(values, true),
         "json_object_agg" => {

@@ -167,28 +167,54 @@ pub(super) const FUNCTIONS: Functions = &[
 ];
 
 /// `ARRAY[…]`
-pub(crate) const ARRAY: Function = internal("array", false, |_, arguments| build_nested(arguments));
-
-/// Creates an array of values. Arrays become one with a dimension more.
-pub(super) fn build_nested(arguments: &[Datum]) -> Outcome {
-    if !arguments
-        .iter()
-        .any(|element| matches!(element, Datum::Array(_)))
-    {
-        return build(arguments.to_vec());
+pub(crate) const ARRAY: Function = internal("array", false, |invocation, arguments| {
+    if matches!(invocation.types.arguments.first(), Some(SqlType::Array(_))) {
+        return build_nested(arguments);
     }
+    build(arguments.to_vec())
+});
+
+/// `ARRAY(query)` for a query of arrays, which are the elements of the argument.
+pub(crate) const STACK: Function = internal("stack", true, |_, arguments| {
+    stack(array(&arguments[0])?.elements())
+});
+
+/// Joins the arrays of several rows to one with a dimension more.
+pub(super) fn stack(arrays: &[Datum]) -> Outcome {
+    for next in arrays {
+        let (state, problem) = if next.is_null() {
+            (SqlState::NULL_NOT_ALLOWED, "null arrays")
+        } else if array(next)?.dimensions() != array(&arrays[0])?.dimensions() {
+            (
+                SqlState::ARRAY_SUBSCRIPT,
+                "arrays of different dimensionality",
+            )
+        } else if array(next)?.elements().is_empty() {
+            (SqlState::ARRAY_SUBSCRIPT, "empty arrays")
+        } else {
+            continue;
+        };
+        return Err(SqlError::new(state, format!("cannot accumulate {problem}")));
+    }
+    build_nested(arrays)
+}
+
+/// Joins arrays to one with a dimension more. NULL counts as an empty array.
+fn build_nested(arguments: &[Datum]) -> Outcome {
     let mut elements = Vec::new();
     let mut inner: Option<Vec<Dimension>> = None;
     for argument in arguments {
-        let part = array(argument)?;
-        let dimensions = part.dimensions();
+        let (dimensions, part) = match argument {
+            Datum::Null => (&[][..], &[][..]),
+            part => (array(part)?.dimensions(), array(part)?.elements()),
+        };
         if inner.as_ref().is_some_and(|inner| inner != dimensions) {
             let message =
                 "multidimensional arrays must have array expressions with matching dimensions";
             return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT, message));
         }
         inner = Some(dimensions.to_vec());
-        elements.extend_from_slice(part.elements());
+        elements.extend_from_slice(part);
     }
     if elements.is_empty() {
         return build(elements);
@@ -287,8 +313,10 @@ pub(crate) const LEAST: Function = internal("least", false, |_, arguments| {
 });
 
 /// `IS DISTINCT FROM`
-pub(crate) const DISTINCT: Function = internal("distinct", false, |_, arguments| {
-    Ok(Datum::Bool(arguments[0] != arguments[1]))
+pub(crate) const DISTINCT: Function = internal("distinct", false, |invocation, arguments| {
+    let ordering =
+        super::compare::compare_operands(&arguments[0], &arguments[1], invocation.types)?;
+    Ok(Datum::Bool(ordering.is_ne()))
 });
 
 fn collect_slice(

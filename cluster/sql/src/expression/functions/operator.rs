@@ -47,9 +47,9 @@ pub(super) const FUNCTIONS: Functions = &[
 fn compare(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let comparison = Comparison::find(invocation.name);
     let comparison = comparison.ok_or_else(|| unexpected(&arguments[0]))?;
-    Ok(Datum::Bool(
-        comparison.holds(arguments[0].cmp(&arguments[1])),
-    ))
+    let ordering =
+        super::compare::compare_operands(&arguments[0], &arguments[1], invocation.types)?;
+    Ok(Datum::Bool(comparison.holds(ordering)))
 }
 
 /// Returns the error of a division by zero.

@@ -1,8 +1,6 @@
 //! Quoting of identifiers and literals, and `format`.
 
-use std::collections::BTreeMap;
-use std::sync::LazyLock;
-
+use pyralog_parser::quote_identifier;
 use pyralog_types::{Datum, SqlError, SqlState, parse_integer};
 
 use super::{Functions, bool, is_null_spread, text, text_datum, variadic};
@@ -28,49 +26,6 @@ pub(super) const FUNCTIONS: Functions = &[
     ("format", format),
     ("parse_ident", split_identifier),
 ];
-
-/// Words of PostgreSQL 15 with their categories: *unreserved*, *column name*, *type or function*,
-/// *reserved*; and whether they can be a column label without `AS`.
-static KEYWORDS: LazyLock<BTreeMap<&str, (char, bool)>> = LazyLock::new(|| {
-    let lines = include_str!("keywords.txt").lines();
-    let keywords = lines.filter_map(|line| {
-        let mut parts = line.split(' ');
-        let word = parts.next()?;
-        let category = parts.next()?.chars().next()?;
-        Some((word, (category, parts.next()? == "t")))
-    });
-    keywords.collect()
-});
-
-/// Returns the keywords with their categories, and whether they can be labels without `AS`.
-pub(in crate::expression) fn keywords() -> impl Iterator<Item = (&'static str, char, bool)> {
-    let keywords = KEYWORDS.iter();
-    keywords.map(|(word, (category, is_bare))| (*word, *category, *is_bare))
-}
-
-/// Reports whether PostgreSQL refuses a word as the name of a column or relation.
-pub(crate) fn is_reserved(word: &str) -> bool {
-    KEYWORDS
-        .get(word)
-        .is_some_and(|(category, _)| matches!(category, 'R' | 'T'))
-}
-
-/// Quotes an identifier, if it needs quotes.
-pub fn quote_identifier(name: &str) -> String {
-    let is_start = |first: char| first.is_ascii_lowercase() || first == '_';
-    let is_plain = name.starts_with(is_start)
-        && name
-            .chars()
-            .all(|next| is_start(next) || next.is_ascii_digit())
-        && KEYWORDS
-            .get(name)
-            .is_none_or(|(category, _)| *category == 'U');
-    if is_plain {
-        name.to_owned()
-    } else {
-        format!("\"{}\"", name.replace('"', "\"\""))
-    }
-}
 
 /// Quotes a literal.
 pub(crate) fn quote_literal(value: &str) -> String {

@@ -92,7 +92,7 @@ fn keywords() -> Result<Vec<Datum>, SqlError> {
         'T' => "reserved (can be function or type name)",
         _ => "reserved",
     };
-    let keywords = super::quote::keywords().map(|(word, category, is_bare)| {
+    let keywords = pyralog_parser::keywords().map(|(word, category, is_bare)| {
         let bare = if is_bare {
             "can be bare label"
         } else {

@@ -1,16 +1,19 @@
 //! `GROUP BY`, with grouping sets.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Expr, ExprKind, GroupItem, Select};
 use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
-use sqlparser::ast::{Expr, GroupByExpr, GroupByWithModifier};
 
-use super::select::Outputs;
-use super::{Context, name};
-use crate::expression::bind::{Clause, Collected, ExpressionBinder, Pending, unsupported_syntax};
+use super::select::{Outputs, check_target_count, window_inputs};
+use super::set_function::{called_sets, needed_sets, place_sets};
+use crate::catalog::{ConstraintKind, Deferral};
+use crate::expression::bind::{Clause, Collected, ExpressionBinder, Pending};
 use crate::expression::{Comparison, Expression};
+use crate::position::Locate as _;
 use crate::query::plan::{AggregateNode, Plan};
-use crate::query::scope::ScopeRelation;
+use crate::query::scope::{ScopeColumn, ScopeRelation};
 
 /// Maximum number of grouping sets, as in PostgreSQL.
 const SET_COUNT_MAX: usize = 4_096;
@@ -18,61 +21,71 @@ const SET_COUNT_MAX: usize = 4_096;
 /// Keys of a query, and the sets by which it groups.
 pub(super) struct Groups {
     keys: Vec<Expression>,
+    /// Output value that each key of `GROUP BY` names. Equal values can be different keys.
+    targets: Vec<Option<usize>>,
     /// Keys of each set. None for a query without `GROUP BY`.
     pub(super) sets: Vec<Vec<usize>>,
 }
 
-impl Context<'_> {
-    pub(super) fn bind_groups(
-        binder: &mut ExpressionBinder<'_>,
-        group_by: &GroupByExpr,
-        outputs: &Outputs,
-    ) -> Result<Groups, SqlError> {
-        let GroupByExpr::Expressions(items, modifiers) = group_by else {
-            return Err(unsupported_syntax("GROUP BY ALL"));
-        };
-        let mut groups = Groups {
-            keys: Vec::new(),
-            sets: Vec::new(),
-        };
-        binder.clause = Clause::GroupBy;
-        let mut alternatives = Vec::new();
-        for item in items {
-            alternatives.push(groups.bind_item(binder, item, outputs)?);
-        }
-        for modifier in modifiers {
-            match modifier {
-                GroupByWithModifier::GroupingSets(sets) => {
-                    alternatives.push(groups.bind_item(binder, sets, outputs)?);
-                }
-                _ => return Err(unsupported_syntax("this modifier of GROUP BY")),
-            }
-        }
-        if !alternatives.is_empty() {
-            // Several items mean each combination of their sets.
-            groups.sets = vec![Vec::new()];
-            for sets in alternatives {
-                if groups.sets.len() * sets.len() > SET_COUNT_MAX {
-                    let message = "too many grouping sets present (maximum 4096)";
-                    return Err(SqlError::new(SqlState::TOO_COMPLEX, message));
-                }
-                let combined = groups
-                    .sets
-                    .iter()
-                    .flat_map(|one| sets.iter().map(|two| [one.as_slice(), two].concat()));
-                groups.sets = combined.collect();
-            }
-        }
-        Ok(groups)
+fn check_set_count(count: usize) -> Result<(), SqlError> {
+    if count > SET_COUNT_MAX {
+        let message = "too many grouping sets present (maximum 4096)";
+        return Err(SqlError::new(SqlState::TOO_COMPLEX, message));
     }
+    Ok(())
 }
 
 impl Groups {
+    /// Binds `GROUP BY`.
+    pub(super) fn bind(
+        binder: &mut ExpressionBinder<'_>,
+        select: &Select,
+        outputs: &mut Outputs<'_>,
+    ) -> Result<Self, SqlError> {
+        let mut groups = Self {
+            keys: Vec::new(),
+            targets: Vec::new(),
+            sets: Vec::new(),
+        };
+        if select.group_by.is_empty() {
+            return Ok(groups);
+        }
+        binder.clause = Clause::GroupBy;
+        // Several items mean each combination of their sets.
+        groups.sets.push(Vec::new());
+        for item in &select.group_by {
+            let sets = groups.bind_item(binder, item, outputs)?;
+            check_set_count(groups.sets.len() * sets.len())?;
+            let combined = groups.sets.iter().flat_map(|one| {
+                sets.iter().map(|two| {
+                    let mut seen = BTreeSet::new();
+                    one.iter()
+                        .chain(two)
+                        .copied()
+                        .filter(|key| seen.insert(*key))
+                        .collect()
+                })
+            });
+            groups.sets = combined.collect();
+        }
+        if select.is_group_distinct {
+            let mut seen = BTreeSet::new();
+            groups
+                .sets
+                .retain(|set| seen.insert(set.iter().copied().collect::<BTreeSet<_>>()));
+        }
+        Ok(groups)
+    }
+
     /// Returns the number of a key, which is added if it is new.
-    fn key(&mut self, expression: Expression) -> usize {
-        let known = self.keys.iter().position(|known| *known == expression);
+    fn key(&mut self, expression: Expression, target: Option<usize>) -> usize {
+        let known = match target {
+            Some(_) => self.targets.iter().position(|known| *known == target),
+            None => self.keys.iter().position(|known| *known == expression),
+        };
         known.unwrap_or_else(|| {
             self.keys.push(expression);
+            self.targets.push(target);
             self.keys.len() - 1
         })
     }
@@ -81,67 +94,92 @@ impl Groups {
         &mut self,
         binder: &mut ExpressionBinder<'_>,
         expr: &Expr,
-        outputs: &Outputs,
+        outputs: &mut Outputs<'_>,
     ) -> Result<usize, SqlError> {
-        // A column of a table comes before an output column of that name.
-        let is_own = matches!(expr, Expr::Identifier(_)) && binder.bind(expr).is_ok();
-        let output = if is_own {
-            None
-        } else {
-            name::find_output(expr, &outputs.columns, &outputs.values, "GROUP BY")?
-        };
-        let value = match output {
-            Some(index) => {
-                let value = &outputs.values[index];
-                let is_aggregate = |part: &Expression| {
-                    matches!(
-                        part,
-                        Expression::Pending(Pending::Aggregate(_) | Pending::Window(_))
-                    )
+        let (target, value) = outputs.resolve_key(binder, expr, "GROUP BY")?;
+        value.sql_type.check_equality()?;
+        let sets = &binder.collected.sets;
+        let arguments = needed_sets([&value.expression], sets)
+            .into_iter()
+            .flat_map(|set| &sets[set].arguments);
+        let mut refused = None;
+        arguments.chain([&value.expression]).any(|expression| {
+            expression.contains(&mut |part| {
+                refused = match part {
+                    Expression::Pending(Pending::Aggregate(_) | Pending::Grouping(_)) => {
+                        Some(("aggregate", SqlState::GROUPING))
+                    }
+                    Expression::Pending(Pending::Window(_)) => {
+                        Some(("window", SqlState::WINDOWING))
+                    }
+                    _ => None,
                 };
-                if value.expression.contains(&mut |part| is_aggregate(part)) {
-                    let message = "aggregate functions are not allowed in GROUP BY";
-                    return Err(SqlError::new(SqlState::GROUPING, message));
-                }
-                value.clone()
-            }
-            None => binder.bind(expr)?,
-        };
-        let value = binder.known(value)?;
-        Ok(self.key(value.expression))
+                refused.is_some()
+            })
+        });
+        if let Some((kind, state)) = refused {
+            return Err(SqlError::new(
+                state,
+                format!("{kind} functions are not allowed in GROUP BY"),
+            ));
+        }
+        check_target_count(self.keys.len() + 1)?;
+        Ok(self.key(value.expression, target))
     }
 
+    /// Binds a key, or several in parentheses.
     fn bind_keys(
         &mut self,
         binder: &mut ExpressionBinder<'_>,
-        exprs: &[Expr],
-        outputs: &Outputs,
+        expr: &Expr,
+        outputs: &mut Outputs<'_>,
     ) -> Result<Vec<usize>, SqlError> {
-        exprs
-            .iter()
-            .map(|expr| self.bind_key(binder, expr, outputs))
-            .collect()
+        let mut keys = Vec::new();
+        let mut rest = vec![expr];
+        while let Some(expr) = rest.pop() {
+            match &expr.kind {
+                ExprKind::Row {
+                    fields,
+                    has_keyword: false,
+                } => rest.extend(fields.iter().rev()),
+                _ => keys.push(
+                    self.bind_key(binder, expr, outputs)
+                        .map_err(|error| error.at_expression(expr))?,
+                ),
+            }
+        }
+        Ok(keys)
     }
 
     /// Returns the sets that an item means.
     fn bind_item(
         &mut self,
         binder: &mut ExpressionBinder<'_>,
-        item: &Expr,
-        outputs: &Outputs,
+        item: &GroupItem,
+        outputs: &mut Outputs<'_>,
     ) -> Result<Vec<Vec<usize>>, SqlError> {
+        let statement = binder.binder;
+        let mut bind_parts = |parts: &[Expr]| {
+            let parts = parts
+                .iter()
+                .map(|part| self.bind_keys(binder, part, outputs));
+            let parts = parts.collect::<Result<Vec<_>, _>>()?;
+            check_target_count(parts.iter().map(Vec::len).sum())?;
+            Ok::<_, SqlError>(parts)
+        };
         match item {
-            Expr::Tuple(keys) => Ok(vec![self.bind_keys(binder, keys, outputs)?]),
-            Expr::Rollup(parts) => {
-                let parts = self.bind_parts(binder, parts, outputs)?;
+            GroupItem::Empty => Ok(vec![Vec::new()]),
+            GroupItem::Expr(keys) => bind_parts(std::slice::from_ref(keys)),
+            GroupItem::Rollup(parts) => {
+                let parts = bind_parts(parts)?;
                 let sets = (0..=parts.len()).rev().map(|count| parts[..count].concat());
                 Ok(sets.collect())
             }
-            Expr::Cube(parts) => {
-                let parts = self.bind_parts(binder, parts, outputs)?;
+            GroupItem::Cube(parts) => {
+                let parts = bind_parts(parts)?;
                 if parts.len() > 12 {
                     let message = "CUBE is limited to 12 elements";
-                    return Err(SqlError::new(SqlState::TOO_COMPLEX, message));
+                    return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
                 }
                 let sets = (0..1_usize << parts.len()).rev().map(|chosen| {
                     let parts = parts.iter().enumerate();
@@ -150,153 +188,144 @@ impl Groups {
                 });
                 Ok(sets.collect())
             }
-            Expr::GroupingSets(sets) => {
-                let mut all = Vec::new();
-                for set in sets {
-                    match set.as_slice() {
-                        [inner @ (Expr::Rollup(_) | Expr::Cube(_) | Expr::GroupingSets(_))] => {
-                            all.extend(self.bind_item(binder, inner, outputs)?);
-                        }
-                        set => all.push(self.bind_keys(binder, set, outputs)?),
-                    }
+            GroupItem::Sets(items) => {
+                let mut sets = Vec::new();
+                for item in items {
+                    sets.extend(statement.nested(|| self.bind_item(binder, item, outputs))?);
+                    check_set_count(sets.len())?;
                 }
-                Ok(all)
+                Ok(sets)
             }
-            key => Ok(vec![vec![self.bind_key(binder, key, outputs)?]]),
         }
-    }
-
-    fn bind_parts(
-        &mut self,
-        binder: &mut ExpressionBinder<'_>,
-        parts: &[Vec<Expr>],
-        outputs: &Outputs,
-    ) -> Result<Vec<Vec<usize>>, SqlError> {
-        parts
-            .iter()
-            .map(|part| self.bind_keys(binder, part, outputs))
-            .collect()
     }
 
     /// Adds the plan node, and replaces everything that refers to the rows before it.
     pub(super) fn apply(
         mut self,
         input: Plan,
-        outputs: &mut Outputs,
+        outputs: &mut Outputs<'_>,
         collected: &mut Collected,
         relations: &[ScopeRelation],
     ) -> Result<Plan, SqlError> {
         if self.sets.is_empty() {
             self.sets.push(Vec::new());
         }
-        self.add_dependent_keys(outputs, collected, relations)?;
-        let groupings = std::mem::take(&mut collected.groupings);
+        let explicit_count = self.keys.len();
+        self.add_dependent_keys(outputs, collected, relations);
         let number = Expression::Column(self.keys.len() + collected.aggregates.len());
-        let groupings = groupings
-            .into_iter()
-            .map(|arguments| self.grouping(&arguments, &number));
+        let groupings = collected
+            .groupings
+            .iter()
+            .map(|arguments| self.grouping(arguments, explicit_count, &number));
         let groupings = groupings.collect::<Result<Vec<_>, _>>()?;
-        let count = self.keys.len();
-        let mut regroup = |expression: &mut Expression| {
-            regroup(expression, &self.keys, &groupings, count, relations)
-        };
-        outputs.try_for_each(&mut regroup)?;
-        for window in &mut collected.windows {
-            window.arguments.iter_mut().try_for_each(&mut regroup)?;
-            window.filter.iter_mut().try_for_each(&mut regroup)?;
-            window.partition.iter_mut().try_for_each(&mut regroup)?;
-            let mut keys = window.order.iter_mut();
-            keys.try_for_each(|key| regroup(&mut key.value.expression))?;
+        let mut keys = self.keys.clone();
+        let needed = needed_sets(&keys, &collected.sets);
+        let input = place_sets(input, needed, &collected.sets, keys.iter_mut());
+
+        let regroup =
+            |expression: &mut Expression| regroup(expression, &self.keys, &groupings, relations);
+        for (index, value) in outputs.values.iter_mut().enumerate() {
+            match self
+                .targets
+                .iter()
+                .position(|target| *target == Some(index))
+            {
+                Some(key) => value.expression = Expression::Column(key),
+                None => regroup(&mut value.expression)?,
+            }
         }
-        for set in &mut collected.sets {
-            set.arguments.iter_mut().try_for_each(&mut regroup)?;
+        let windows = collected.windows.iter_mut().flat_map(window_inputs);
+        let direct = collected
+            .aggregates
+            .iter_mut()
+            .flat_map(|aggregate| &mut aggregate.direct);
+        let mut others: Vec<_> = outputs
+            .having
+            .iter_mut()
+            .chain(windows)
+            .chain(direct)
+            .collect();
+        others
+            .iter_mut()
+            .try_for_each(|expression| regroup(expression))?;
+        // Only the set-returning functions that remain run on the groups. Outer calls come last.
+        let values = outputs.values.iter().map(|value| &value.expression);
+        let mut remaining = called_sets(values.chain(others.iter().map(|other| &**other)));
+        while let Some(set) = remaining.pop_last() {
+            let arguments = &mut collected.sets[set].arguments;
+            arguments.iter_mut().try_for_each(regroup)?;
+            remaining.extend(called_sets(&*arguments));
         }
         let node = AggregateNode {
             input,
-            keys: self.keys,
+            keys,
             sets: self.sets,
             aggregates: std::mem::take(&mut collected.aggregates),
         };
         Ok(Plan::Aggregate(Arc::new(node)))
     }
 
+    /// Reports whether each set has the primary key of a table.
+    fn has_primary_key(&self, relation: &ScopeRelation) -> bool {
+        let Some(table) = &relation.table else {
+            return false;
+        };
+        let is_deferrable = table.constraints.iter().any(|constraint| {
+            matches!(constraint.kind, ConstraintKind::PrimaryKey { .. })
+                && constraint.deferral != Deferral::NotDeferrable
+        });
+        let is_grouped = |column: &ScopeColumn| {
+            self.sets.iter().all(|set| {
+                set.iter()
+                    .any(|key| self.keys[*key] == column.value.expression)
+            })
+        };
+        !is_deferrable
+            && table.primary_key().is_some_and(|key| {
+                key.iter().all(|position| {
+                    relation.columns.iter().any(|column| {
+                        column.source == Some((table.id, *position)) && is_grouped(column)
+                    })
+                })
+            })
+    }
+
     /// Adds columns of tables whose primary key is grouped by: they have one value in each group.
     fn add_dependent_keys(
         &mut self,
-        outputs: &mut Outputs,
-        collected: &Collected,
+        outputs: &mut Outputs<'_>,
+        collected: &mut Collected,
         relations: &[ScopeRelation],
-    ) -> Result<(), SqlError> {
-        let [set] = self.sets.as_slice() else {
-            return Ok(());
-        };
-        let set = set.clone();
-        let is_grouped = |column: usize| {
-            set.iter()
-                .any(|key| self.keys[*key] == Expression::Column(column))
-        };
-        let mut dependent = Vec::new();
-        for relation in relations {
-            let Some(key) = relation
-                .table
-                .as_ref()
-                .and_then(|table| table.primary_key())
-            else {
-                continue;
-            };
-            let column_of = |position| {
-                let mut columns = relation.columns.iter();
-                let found =
-                    columns.find(|column| column.source.is_some_and(|(_, own)| own == position));
-                match found.map(|column| &column.value.expression) {
-                    Some(Expression::Column(index)) => Some(*index),
-                    _ => None,
-                }
-            };
-            if key
-                .iter()
-                .all(|position| column_of(*position).is_some_and(is_grouped))
-            {
-                dependent.extend(relation.columns.iter().filter_map(|column| {
-                    match column.value.expression {
-                        Expression::Column(index) => Some(index),
-                        _ => None,
-                    }
-                }));
-            }
+    ) {
+        let mut dependent = BTreeSet::new();
+        let tables = relations
+            .iter()
+            .filter(|relation| self.has_primary_key(relation));
+        for column in tables.flat_map(|relation| &relation.columns) {
+            column
+                .value
+                .expression
+                .for_each_column(&mut |column| _ = dependent.insert(column));
         }
-        if dependent.is_empty() {
-            return Ok(());
-        }
-        let mut added = Vec::new();
-        let mut collect = |expression: &Expression| {
+        let values = outputs.values.iter_mut().map(|value| &mut value.expression);
+        let expressions = values
+            .chain(&mut outputs.having)
+            .chain(collected.sets.iter_mut().flat_map(|set| &mut set.arguments))
+            .chain(collected.windows.iter_mut().flat_map(window_inputs))
+            .chain(
+                collected
+                    .aggregates
+                    .iter_mut()
+                    .flat_map(|aggregate| &mut aggregate.direct),
+            );
+        for expression in expressions {
             expression.for_each_column(&mut |column| {
-                if dependent.contains(&column) {
-                    added.push(column);
+                if dependent.remove(&column) && !self.keys.contains(&Expression::Column(column)) {
+                    let key = self.key(Expression::Column(column), None);
+                    self.sets.iter_mut().for_each(|set| set.push(key));
                 }
             });
-        };
-        outputs.try_for_each(&mut |expression| {
-            collect(expression);
-            Ok(())
-        })?;
-        collected
-            .sets
-            .iter()
-            .flat_map(|set| &set.arguments)
-            .for_each(&mut collect);
-        collected
-            .windows
-            .iter()
-            .flat_map(|window| &window.arguments)
-            .for_each(&mut collect);
-        for column in added {
-            let key = self.key(Expression::Column(column));
-            if !self.sets[0].contains(&key) {
-                self.sets[0].push(key);
-            }
         }
-        Ok(())
     }
 
     /// Returns the value of `GROUPING`: a bit for each argument that the set does not group by.
@@ -304,10 +333,11 @@ impl Groups {
     fn grouping(
         &self,
         arguments: &[Expression],
+        explicit_count: usize,
         number: &Expression,
     ) -> Result<Expression, SqlError> {
         let keys = arguments.iter().map(|argument| {
-            self.keys.iter().position(|key| key == argument).ok_or_else(|| {
+            self.keys[..explicit_count].iter().position(|key| key == argument).ok_or_else(|| {
                 let message = "arguments to GROUPING must be grouping expressions of the associated query level";
                 SqlError::new(SqlState::GROUPING, message)
             })
@@ -336,9 +366,15 @@ fn regroup(
     expression: &mut Expression,
     keys: &[Expression],
     groupings: &[Expression],
-    count: usize,
     relations: &[ScopeRelation],
 ) -> Result<(), SqlError> {
+    // These keep their values also in the sets that do not group by them.
+    if matches!(
+        expression,
+        Expression::Constant(_) | Expression::Parameter(_)
+    ) {
+        return Ok(());
+    }
     if let Some(index) = keys.iter().position(|key| key == expression) {
         *expression = Expression::Column(index);
         return Ok(());
@@ -370,14 +406,15 @@ fn regroup(
             })
         }
         Expression::Pending(Pending::Aggregate(index)) => {
-            *expression = Expression::Column(count + *index);
+            *expression = Expression::Column(keys.len() + *index);
             Ok(())
         }
         Expression::Pending(Pending::Grouping(index)) => {
             *expression = groupings[*index].clone();
             Ok(())
         }
-        expression => expression
-            .try_for_each_part_mut(&mut |part| regroup(part, keys, groupings, count, relations)),
+        expression => {
+            expression.try_for_each_part_mut(&mut |part| regroup(part, keys, groupings, relations))
+        }
     }
 }

@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{AsOf, AsOfUnit, Expr, ExprKind, FromSource, FunctionCall, Literal};
 use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
-use sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName as AstName,
-    TableAlias, TableFactor, TableVersion, Value,
-};
 
 use super::Context;
-use super::from::{Factor, Source, rename_columns};
+use super::from::{Factor, Source};
+use super::function::plain_call;
 use super::relation::table_columns;
 use crate::catalog::{Column, ColumnPosition, Name, ObjectId, Privileges, Relation, Table};
-use crate::expression::bind::{Clause, identifier, unsupported_syntax};
+use crate::expression::bind::Clause;
 use crate::expression::{CastContext, Expression, TypedExpression};
-use crate::query::as_of::{HEIGHT, PointInTime, VERSION, no_temporary_history};
+use crate::query::as_of::{PointInTime, no_temporary_history};
 use crate::query::plan::{Plan, RowVersions, Scan};
 use crate::query::scope::{Scope, ScopeRelation};
 use crate::sql_type::{SqlType, TypeModifier};
@@ -31,50 +29,34 @@ const CHANGE_COLUMNS: [(&str, ColumnType); 5] = [
 /// Number of these columns.
 pub(crate) const CHANGE_COLUMN_COUNT: usize = CHANGE_COLUMNS.len();
 
-fn is_history(name: &AstName) -> bool {
-    matches!(name.0.as_slice(), [part] if part.as_ident().is_some_and(|name| identifier(name) == "history"))
-}
-
 /// Returns the literal with the name of the table, if a relation is a call of `history`.
-pub(crate) fn history_table_mut(factor: &mut TableFactor) -> Option<&mut String> {
-    let (name, arguments) = match factor {
-        TableFactor::Table {
-            name,
-            args: Some(arguments),
-            ..
-        } => (name, &mut arguments.args),
-        TableFactor::Function { name, args, .. } => (name, args),
-        _ => return None,
-    };
-    let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))) = arguments.first_mut() else {
+pub(crate) fn history_table_mut(source: &mut FromSource) -> Option<&mut String> {
+    let FromSource::Functions { functions, .. } = source else {
         return None;
     };
-    let literal = match argument {
-        Expr::Cast { expr, .. } => &mut **expr,
-        other => other,
+    let function = &mut functions.first_mut()?.call;
+    plain_call(function, "history")?;
+    let ExprKind::Function(call) = &mut function.kind else {
+        return None;
     };
-    match literal {
-        Expr::Value(value) if is_history(name) => match &mut value.value {
-            Value::SingleQuotedString(text) => Some(text),
-            _ => None,
-        },
-        _ => None,
+    let mut argument = &mut call.arguments.first_mut()?.value;
+    loop {
+        match &mut argument.kind {
+            ExprKind::Cast(inner, _) => argument = inner,
+            ExprKind::Literal(Literal::String(text)) => return Some(text),
+            _ => return None,
+        }
     }
 }
 
 impl Context<'_> {
     /// Binds the point in time of a table.
-    pub(super) fn bind_point(&self, version: &TableVersion) -> Result<PointInTime, SqlError> {
-        let TableVersion::ForSystemTimeAsOf(point) = version else {
-            return Err(unsupported_syntax("this clause of a table"));
-        };
-        let is_height = matches!(point, Expr::Prefixed { prefix, .. } if prefix.value == HEIGHT);
-        let (point, clause, target) = match point {
-            Expr::Prefixed { value, .. } if is_height => (&**value, "AS OF HEIGHT", SqlType::Int8),
-            Expr::Prefixed { prefix, value } if prefix.value == VERSION => {
-                (&**value, "AS OF VERSION", SqlType::Int8)
-            }
-            point => (point, "AS OF TIMESTAMP", SqlType::Timestamptz),
+    pub(super) fn bind_point(&self, as_of: &AsOf) -> Result<PointInTime, SqlError> {
+        let AsOf { unit, point } = as_of;
+        let (clause, target) = match unit {
+            AsOfUnit::Height => ("AS OF HEIGHT", SqlType::Int8),
+            AsOfUnit::Version => ("AS OF VERSION", SqlType::Int8),
+            AsOfUnit::Timestamp => ("AS OF TIMESTAMP", SqlType::Timestamptz),
         };
         let scope = Scope {
             relations: &[],
@@ -102,72 +84,72 @@ impl Context<'_> {
             })?;
             Ok(PointInTime {
                 expression: Arc::new(converted.expression),
-                is_height,
+                is_height: *unit == AsOfUnit::Height,
             })
         })
     }
 
-    /// Binds a call of `history` in `FROM`; `None` if this is another function.
+    /// Binds a call of `history` in `FROM`.
     pub(super) fn bind_history(
         &self,
         source: &Source,
-        call: &Function,
-        alias: Option<&TableAlias>,
-    ) -> Result<Option<Factor>, SqlError> {
-        if !is_history(&call.name) {
-            return Ok(None);
-        }
+        call: &FunctionCall,
+    ) -> Result<Factor, SqlError> {
+        let arguments: Vec<_> = call
+            .arguments
+            .iter()
+            .map(|argument| &argument.value)
+            .collect();
+        let (first, key) = arguments.split_first().ok_or_else(literal_error)?;
+        let table = self.history_table(first)?;
+        let (plan, relation) = self.scan_history(&table, "history")?;
+        let (conditions, captures) =
+            self.with_lateral(source, |context| context.bind_key(&table, key))?;
+        let plan = plan.filter(Expression::all(conditions));
+        Ok(Factor {
+            captures,
+            ..Factor::of_relation(plan, relation)
+        })
+    }
+
+    /// Returns all versions of the rows of a table, as a relation with a name.
+    pub(crate) fn scan_history(
+        &self,
+        table: &Table,
+        name: &str,
+    ) -> Result<(Plan, ScopeRelation), SqlError> {
         if self.binder.environment.catalog.is_shared {
             let hint = "Use AS OF HEIGHT, or pyralog_changes.";
             return Err(SqlError::unsupported("history in a shared database").with_hint(hint));
         }
         if self.binder.as_of.is_some() {
-            return Err(unsupported_syntax("history in a view that is read AS OF"));
+            return Err(SqlError::unsupported(
+                "history in a view that is read AS OF",
+            ));
         }
-        let FunctionArguments::List(list) = &call.args else {
-            return Err(literal_error());
-        };
-        let arguments = list.args.iter().map(|argument| match argument {
-            FunctionArg::Unnamed(FunctionArgExpr::Expr(argument)) => Ok(argument),
-            _ => Err(literal_error()),
-        });
-        let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
-        let (first, key) = arguments.split_first().ok_or_else(literal_error)?;
-        let table = self.history_table(first)?;
-        let table = with_change_columns(&table)?;
+        if table.id.is_external() {
+            let message = format!("external table \"{}\" has no history", table.name);
+            let hint = "Use AS OF HEIGHT to read its earlier rows.";
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_hint(hint));
+        }
+        if table.id.is_temporary() {
+            return Err(no_temporary_history(&table.name));
+        }
+        self.binder.require(table.id, Privileges::SELECT);
+        let table = with_change_columns(table)?;
         let mut columns = table_columns(&table);
         columns.retain(|column| !column.is_system);
-        let (conditions, captures) =
-            self.with_lateral(source, |context| context.bind_key(&table, key))?;
         for column in &mut columns {
             column.source = None;
         }
-        let mut relation = ScopeRelation {
-            name: "history".into(),
-            schema: None,
-            columns,
-            // The primary key has several versions.
-            table: None,
-        };
-        if let Some(alias) = alias {
-            relation.name = identifier(&alias.name).into();
-            rename_columns(&mut relation, alias)?;
-        }
         let scan = Scan::with_history(table, RowVersions::All);
-        let plan = Plan::Scan(scan.into()).filter(Expression::all(conditions));
-        Ok(Some(Factor {
-            captures,
-            ..Factor::of_relation(plan, relation)
-        }))
+        // The relation is no table: a primary key has several versions.
+        Ok((Plan::Scan(scan.into()), ScopeRelation::new(name, columns)))
     }
 
     /// Finds the table that the first argument of `history` names.
     fn history_table(&self, argument: &Expr) -> Result<Arc<Table>, SqlError> {
-        let is_literal = matches!(
-            argument,
-            Expr::Value(_) | Expr::Cast { .. } | Expr::TypedString(_)
-        );
-        if !is_literal {
+        if !matches!(argument.kind, ExprKind::Literal(_) | ExprKind::Cast(..)) {
             return Err(literal_error());
         }
         let scope = self.empty_scope();
@@ -185,20 +167,11 @@ impl Context<'_> {
         let id = id.map(ObjectId::new);
         let catalog = self.binder.environment.catalog;
         match id.and_then(|id| catalog.relation(id)) {
-            Some(Relation::Table(table)) if table.id.is_external() => {
-                let message = format!("external table \"{}\" has no history", table.name);
-                let hint = "Use AS OF HEIGHT to read its earlier rows.";
-                Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_hint(hint))
-            }
-            Some(Relation::Table(table)) if table.id.is_temporary() => {
-                Err(no_temporary_history(&table.name))
-            }
             Some(Relation::Table(table)) if Some(table.id) == id => {
                 if !self.binder.is_view {
                     let needed = Privileges::USAGE;
                     catalog.check_privileges(self.binder.role, table.schema, needed)?;
                 }
-                self.binder.require(table.id, Privileges::SELECT);
                 Ok(Arc::clone(table))
             }
             _ => {
@@ -237,7 +210,7 @@ impl Context<'_> {
             }
         };
         let scope = self.empty_scope();
-        self.with_binder(&scope, Clause::FromFunction, |binder| {
+        self.with_binder(&scope, Clause::Where, |binder| {
             let conditions = key.iter().zip(values).map(|(position, value)| {
                 let value = binder.bind(value)?;
                 let condition = binder.operate("=", vec![column(*position), value])?;

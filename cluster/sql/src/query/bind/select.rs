@@ -1,88 +1,145 @@
-//! `SELECT`: the plan nodes between `FROM` and `LIMIT`.
+//! `SELECT`: the plan nodes between `FROM` and `ORDER BY`.
 //!
 //! ```text
-//! FROM ─ WHERE ─ groups ─ HAVING ─ windows ─ functions with several rows ─ columns ─ DISTINCT ─ ORDER BY
+//! FROM ─ WHERE ─ groups ─ HAVING ─ windows ─ columns ─ DISTINCT ─ ORDER BY ─ LIMIT
 //! ```
 //!
 //! The expressions are bound to the columns of `FROM` first. Each plan node then replaces the results
-//! that it provides.
+//! that it provides. A set-returning function runs just before the first plan node that needs it.
 
 use std::sync::Arc;
 
+use pyralog_parser::ast::{Expr, ExprKind, Query, Select, SelectItem};
 use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{
-    AccessExpr, Distinct as AstDistinct, Expr, OrderByExpr, Select, SelectItem,
-    SelectItemQualifiedWildcardKind, Spanned,
-};
 
 use super::from::Source;
+use super::group::Groups;
+use super::order::Ordering;
+use super::set_function::{needed_sets, place_sets};
 use super::{BoundQuery, Context, OutputColumn, name};
-use crate::expression::bind::{
-    Clause, Collected, ExpressionBinder, Pending, SetCall, identifier, unsupported_syntax,
-};
-use crate::expression::{Expression, TypedExpression};
+use crate::expression::bind::{Clause, Collected, ExpressionBinder, Pending, is_expansion};
+use crate::expression::{Expression, TypedExpression, WindowCall};
 use crate::position::Locate as _;
-use crate::query::plan::{Distinct, Plan, ProjectSet, Sort, SortKey, WindowNode};
+use crate::query::plan::{Plan, WindowNode};
 use crate::query::scope::{Scope, ScopeColumn};
-use crate::sql_type::SqlType;
+
+/// Maximum number of columns and keys of a query, as in PostgreSQL.
+const TARGET_COUNT_MAX: usize = 1_664;
 
 /// Expressions of a `SELECT` that the plan nodes change.
-pub(crate) struct Outputs {
+#[derive(Default)]
+pub(crate) struct Outputs<'s> {
+    /// Values of the columns, then further keys of `ORDER BY` and `DISTINCT ON`.
     pub(crate) values: Vec<TypedExpression>,
     pub(crate) columns: Vec<OutputColumn>,
-    /// `ORDER BY`, after the columns or as one of them.
-    pub(crate) order: Vec<SortKey>,
-    /// `DISTINCT ON`
-    pub(crate) distinct_on: Vec<Expression>,
-    pub(crate) having: Option<Expression>,
+    /// Syntax of the values, with their indexes.
+    syntax: Vec<(&'s Expr, usize)>,
+    pub(super) having: Option<Expression>,
 }
 
-impl Outputs {
-    /// Passes each expression to `visit`.
-    pub(super) fn try_for_each(
-        &mut self,
-        visit: &mut dyn FnMut(&mut Expression) -> Result<(), SqlError>,
-    ) -> Result<(), SqlError> {
-        self.values
-            .iter_mut()
-            .try_for_each(|value| visit(&mut value.expression))?;
-        self.order
-            .iter_mut()
-            .try_for_each(|key| visit(&mut key.value.expression))?;
-        self.distinct_on.iter_mut().try_for_each(&mut *visit)?;
-        self.having.iter_mut().try_for_each(visit)
-    }
-
-    fn push(&mut self, name: String, value: TypedExpression, column: Option<&ScopeColumn>) {
+impl<'s> Outputs<'s> {
+    fn push(&mut self, name: Arc<str>, value: TypedExpression, column: Option<&ScopeColumn>) {
         self.columns.push(OutputColumn {
-            name: name.into(),
+            name,
             sql_type: value.sql_type.clone(),
             modifier: value.modifier,
             source: column.and_then(|column| column.source),
         });
         self.values.push(value);
     }
+
+    /// Gives a value without type the type `text`, because rows are compared by it.
+    pub(super) fn resolve_type(
+        &mut self,
+        binder: &ExpressionBinder<'_>,
+        index: usize,
+    ) -> Result<&TypedExpression, SqlError> {
+        let value = &mut self.values[index];
+        if value.is_unknown() {
+            *value = binder.known(value.clone())?;
+            self.columns[index].sql_type = value.sql_type.clone();
+        }
+        Ok(value)
+    }
+
+    /// Binds a key of `GROUP BY`, `ORDER BY` or `DISTINCT ON`: the name or number of a column, or any
+    /// expression. Returns it with its index, if it is one of the values.
+    pub(super) fn resolve_key(
+        &mut self,
+        binder: &mut ExpressionBinder<'_>,
+        expr: &Expr,
+        clause: &str,
+    ) -> Result<(Option<usize>, TypedExpression), SqlError> {
+        // `GROUP BY` prefers a column of a table to an output column of that name.
+        let is_input = binder.clause == Clause::GroupBy
+            && matches!(&expr.kind, ExprKind::Column(names)
+                if binder.scope.columns.iter().any(|column| *column.name == *names[0]));
+        let named = if is_input {
+            None
+        } else {
+            name::find_output(expr, &self.columns, &self.values, clause)?
+        };
+        let index = if let Some(index) = named {
+            index
+        } else {
+            let value = binder.bind(expr)?;
+            let equal = self.values.iter().position(|known| {
+                known.sql_type == value.sql_type && known.expression == value.expression
+            });
+            // Subqueries and volatile calls only have the same syntax.
+            let written = || {
+                self.syntax
+                    .iter()
+                    .find(|(known, _)| *known == expr)
+                    .map(|(_, index)| *index)
+            };
+            match equal.or_else(written) {
+                Some(index) => index,
+                None => return Ok((None, binder.known(value)?)),
+            }
+        };
+        Ok((Some(index), self.resolve_type(binder, index)?.clone()))
+    }
+
+    /// Returns the index of a key among the values, to which it is added if it is new.
+    pub(super) fn add_key(
+        &mut self,
+        binder: &mut ExpressionBinder<'_>,
+        expr: &'s Expr,
+        clause: &str,
+    ) -> Result<usize, SqlError> {
+        let (known, value) = self.resolve_key(binder, expr, clause)?;
+        let index = known.unwrap_or(self.values.len());
+        if known.is_none() {
+            self.syntax.push((expr, index));
+            self.values.push(value);
+        }
+        check_target_count(self.values.len())?;
+        Ok(index)
+    }
+}
+
+pub(super) fn check_target_count(count: usize) -> Result<(), SqlError> {
+    if count > TARGET_COUNT_MAX {
+        let message = format!("target lists can have at most {TARGET_COUNT_MAX} entries");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    Ok(())
 }
 
 impl Context<'_> {
+    /// Binds the clauses of a `SELECT` and of its query over the rows of `FROM`.
     pub(super) fn bind_select(
         &self,
+        source: Source,
         select: &Select,
-        order: &[OrderByExpr],
+        query: &Query,
     ) -> Result<BoundQuery, SqlError> {
-        check_clauses(select)?;
-        let Source {
-            plan,
-            relations,
-            columns,
-            ..
-        } = self.bind_from(&select.from)?;
-        let mut plan = plan.unwrap_or_else(Plan::one_row);
+        let mut plan = source.plan.unwrap_or_else(Plan::one_row);
         let scope = Scope {
-            relations: &relations,
-            columns: &columns,
-            parent: self.outer,
-            ctes: self.ctes,
+            relations: &source.relations,
+            columns: &source.columns,
+            ..self.empty_scope()
         };
         let mut collected = Collected::default();
         let mut binder = ExpressionBinder {
@@ -90,225 +147,124 @@ impl Context<'_> {
             scope: &scope,
             clause: Clause::Select,
             collected: &mut collected,
-            windows: &select.named_window,
+            windows: &select.windows,
         };
-        let mut outputs = bind_columns(&mut binder, &select.projection)?;
-        if let Some(condition) = &select.selection {
-            let bound = self.with_binder(&scope, Clause::Where, |binder| {
-                binder.bind_condition(condition)
-            })?;
-            plan = plan.filter(Some(bound));
+        let mut outputs = bind_columns(&mut binder, &select.items)?;
+        if let Some(condition) = &select.condition {
+            binder.clause = Clause::Where;
+            plan = plan.filter(Some(binder.bind_condition(condition)?));
         }
-        let groups = Self::bind_groups(&mut binder, &select.group_by, &outputs)?;
         if let Some(having) = &select.having {
             binder.clause = Clause::Having;
             outputs.having = Some(binder.bind_condition(having)?);
         }
-        binder.clause = Clause::OrderBy;
-        outputs.order = order
-            .iter()
-            .map(|key| SortKey::new(bind_key(&mut binder, &key.expr, &outputs)?, key.options))
-            .collect::<Result<_, _>>()?;
-        if let Some(AstDistinct::On(keys)) = &select.distinct {
-            let keys = keys
-                .iter()
-                .map(|key| Ok(bind_key(&mut binder, key, &outputs)?.expression));
-            outputs.distinct_on = keys.collect::<Result<_, SqlError>>()?;
-        }
-        let is_grouped = !groups.sets.is_empty()
-            || !collected.aggregates.is_empty()
-            || !collected.groupings.is_empty()
-            || outputs.having.is_some();
-        if is_grouped {
-            let grouped = groups.apply(plan, &mut outputs, &mut collected, &relations);
+        let ordering = Ordering::bind(&mut binder, select, query, &mut outputs)?;
+        let groups = Groups::bind(&mut binder, select, &mut outputs)?;
+        let counts = self.bind_counts(&scope, query)?;
+        binder.check_windows()?;
+
+        let has_aggregates = !collected.aggregates.is_empty() || !collected.groupings.is_empty();
+        if has_aggregates || !groups.sets.is_empty() || outputs.having.is_some() {
+            let grouped = groups.apply(plan, &mut outputs, &mut collected, &source.relations);
             plan = grouped.map_err(|error| {
-                let error = error.find_in(&select.projection);
-                error.find_in(&select.having)
+                let exprs = outputs
+                    .syntax
+                    .iter()
+                    .map(|(expr, _)| *expr)
+                    .chain(&select.having);
+                exprs.fold(error, SqlError::find_in)
             })?;
         }
+        if has_aggregates && source.has_working_table {
+            let message =
+                "aggregate functions are not allowed in a recursive query's recursive term";
+            return Err(SqlError::new(SqlState::INVALID_RECURSION, message));
+        }
         plan = plan.filter(outputs.having.take());
-        plan = add_windows(plan, &mut outputs, &mut collected)?;
-        plan = add_sets(plan, &mut outputs, collected.sets)?;
-        finish(plan, outputs, select.distinct.as_ref(), order)
+        plan = add_windows(plan, &mut outputs, &mut collected);
+        Ok(ordering.apply(plan, outputs, collected.sets, counts))
     }
-}
-
-fn check_clauses(select: &Select) -> Result<(), SqlError> {
-    if select.into.is_some() {
-        let hint = "Use CREATE TABLE … AS.";
-        return Err(unsupported_syntax("SELECT INTO").with_hint(hint));
-    }
-    let is_foreign = select.top.is_some()
-        || !select.lateral_views.is_empty()
-        || select.prewhere.is_some()
-        || !select.connect_by.is_empty()
-        || select.qualify.is_some()
-        || select.value_table_mode.is_some()
-        || select.exclude.is_some();
-    if is_foreign {
-        return Err(unsupported_syntax("this clause of SELECT"));
-    }
-    Ok(())
 }
 
 /// Binds the columns of `SELECT` or `RETURNING`.
-pub(crate) fn bind_columns(
+pub(crate) fn bind_columns<'s>(
     binder: &mut ExpressionBinder<'_>,
-    items: &[SelectItem],
-) -> Result<Outputs, SqlError> {
-    let mut outputs = Outputs {
-        values: Vec::new(),
-        columns: Vec::new(),
-        order: Vec::new(),
-        distinct_on: Vec::new(),
-        having: None,
-    };
-    let add_all = |outputs: &mut Outputs, columns: &[ScopeColumn]| {
-        for column in columns.iter().filter(|column| !column.is_system) {
-            outputs.push(column.name.to_string(), column.value.clone(), Some(column));
-        }
-    };
-    for item in items {
-        match item {
-            SelectItem::UnnamedExpr(Expr::CompoundFieldAccess { root, access_chain })
-                if matches!(access_chain.last(), Some(AccessExpr::Dot(Expr::Identifier(field)))
-                    if field.value == "*" && field.quote_style.is_none()) =>
-            {
-                let rest = access_chain[..access_chain.len() - 1].to_vec();
-                let row = Expr::CompoundFieldAccess {
-                    root: root.clone(),
-                    access_chain: rest,
-                };
-                for (name, value) in binder.bind_fields(&row)? {
-                    outputs.push(name, value, None);
-                }
-            }
-            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
-                let value = binder.bind(expr)?;
-                let name = match item {
-                    SelectItem::ExprWithAlias { alias, .. } => identifier(alias),
-                    _ => name::output_name(expr),
-                };
-                let mut columns = binder.scope.columns.iter().chain(
-                    binder
-                        .scope
-                        .relations
-                        .iter()
-                        .flat_map(|relation| &relation.columns),
+    items: &'s [SelectItem],
+) -> Result<Outputs<'s>, SqlError> {
+    let mut outputs = Outputs::default();
+    for SelectItem { expr, alias } in items {
+        if let ExprKind::Wildcard(qualifier) = &expr.kind {
+            let columns = binder.scope.find_columns(qualifier);
+            for column in columns.map_err(|error| error.at(expr.position))? {
+                outputs.push(
+                    Arc::clone(&column.name),
+                    column.value.clone(),
+                    Some(&column),
                 );
-                let source = columns.find(|column| {
-                    column.source.is_some() && column.value.expression == value.expression
-                });
-                outputs.push(name, value, source);
             }
-            SelectItem::Wildcard(_) => {
-                if binder.scope.relations.is_empty() {
-                    let message = "SELECT * with no tables specified is not valid";
-                    return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-                }
-                add_all(&mut outputs, binder.scope.columns);
+            if let Some(resolved) = binder.binder.resolved {
+                resolved.add_expansion(expr, binder.scope)?;
             }
-            SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), _) => {
-                let names = name.0.iter().filter_map(|part| part.as_ident());
-                let names: Vec<_> = names.map(identifier).collect();
-                let relation = binder
-                    .scope
-                    .relations
-                    .iter()
-                    .find(|relation| relation.is_named(&names));
-                if let Some(relation) = relation {
-                    add_all(&mut outputs, &relation.columns);
-                } else {
-                    let name = names.last().map_or("", String::as_str);
-                    let message = format!("missing FROM-clause entry for table \"{name}\"");
-                    return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message).at(item.span()));
-                }
+        } else if is_expansion(expr) {
+            for (name, value) in binder.bind_fields(expr)? {
+                outputs.push(name.into(), value, None);
             }
-            _ => return Err(unsupported_syntax("this item of SELECT")),
+        } else {
+            let value = binder.bind(expr)?;
+            let name = alias
+                .as_deref()
+                .map_or_else(|| name::output_name(expr).into(), Arc::from);
+            let qualified = binder
+                .scope
+                .relations
+                .iter()
+                .flat_map(|relation| &relation.columns);
+            let source = qualified.chain(binder.scope.columns).find(|column| {
+                column.source.is_some() && column.value.expression == value.expression
+            });
+            outputs.syntax.push((expr, outputs.values.len()));
+            outputs.push(name, value, source);
         }
+        check_target_count(outputs.values.len())?;
     }
     Ok(outputs)
 }
 
-/// Binds a key of `ORDER BY` or `DISTINCT ON`: an output column by name or number, or any
-/// expression.
-fn bind_key(
-    binder: &mut ExpressionBinder<'_>,
-    expr: &Expr,
-    outputs: &Outputs,
-) -> Result<TypedExpression, SqlError> {
-    if let Some(index) = name::find_output(expr, &outputs.columns, &outputs.values, "ORDER BY")? {
-        return Ok(outputs.values[index].clone());
-    }
-    let value = binder.bind(expr)?;
-    binder.known(value)
+/// Returns the expressions of a window call that use the input rows.
+pub(super) fn window_inputs(call: &mut WindowCall) -> impl Iterator<Item = &mut Expression> {
+    let order = call.order.iter_mut().map(|key| &mut key.value.expression);
+    call.arguments
+        .iter_mut()
+        .chain(&mut call.filter)
+        .chain(&mut call.partition)
+        .chain(order)
 }
 
 /// Adds the results of window functions.
-fn add_windows(
-    plan: Plan,
-    outputs: &mut Outputs,
-    collected: &mut Collected,
-) -> Result<Plan, SqlError> {
-    if collected.windows.is_empty() {
-        return Ok(plan);
+fn add_windows(plan: Plan, outputs: &mut Outputs<'_>, collected: &mut Collected) -> Plan {
+    let mut calls = std::mem::take(&mut collected.windows);
+    if calls.is_empty() {
+        return plan;
     }
-    let width = plan.width();
-    let mut place = |expression: &mut Expression| {
+    let sets = collected.sets.clone();
+    let values = outputs.values.iter_mut().map(|value| &mut value.expression);
+    let mut later: Vec<_> = values
+        .chain(collected.sets.iter_mut().flat_map(|set| &mut set.arguments))
+        .collect();
+    let inputs: Vec<_> = calls.iter_mut().flat_map(window_inputs).collect();
+    let needed = needed_sets(inputs.iter().map(|input| &**input), &sets);
+    let users = inputs
+        .into_iter()
+        .chain(later.iter_mut().map(|value| &mut **value));
+    let input = place_sets(plan, needed, &sets, users);
+    let width = input.width();
+    for expression in later {
         replace(expression, &|pending| match pending {
             Pending::Window(index) => Some(width + index),
             _ => None,
         });
-        Ok(())
-    };
-    outputs.try_for_each(&mut place)?;
-    for set in &mut collected.sets {
-        set.arguments.iter_mut().try_for_each(&mut place)?;
     }
-    let node = WindowNode {
-        input: plan,
-        calls: std::mem::take(&mut collected.windows),
-    };
-    Ok(Plan::Window(Arc::new(node)))
-}
-
-/// Adds the results of functions with several rows. Those in the arguments of others come first.
-fn add_sets(mut plan: Plan, outputs: &mut Outputs, sets: Vec<SetCall>) -> Result<Plan, SqlError> {
-    let mut waiting: Vec<(usize, SetCall)> = sets.into_iter().enumerate().collect();
-    while !waiting.is_empty() {
-        let needs_set = |set: &SetCall| {
-            let is_set = |part: &Expression| matches!(part, Expression::Pending(Pending::Set(_)));
-            set.arguments
-                .iter()
-                .any(|argument| argument.contains(&mut |part| is_set(part)))
-        };
-        let (ready, rest): (Vec<_>, Vec<_>) =
-            waiting.into_iter().partition(|(_, set)| !needs_set(set));
-        if ready.is_empty() {
-            return Err(unsupported_syntax(
-                "this use of functions with several rows",
-            ));
-        }
-        let width = plan.width();
-        let (numbers, calls): (Vec<_>, Vec<_>) = ready.into_iter().unzip();
-        let mut place = |expression: &mut Expression| {
-            replace(expression, &|pending| match pending {
-                Pending::Set(index) => {
-                    let position = numbers.iter().position(|number| *number == index);
-                    position.map(|position| width + position)
-                }
-                _ => None,
-            });
-            Ok(())
-        };
-        outputs.try_for_each(&mut place)?;
-        waiting = rest;
-        for (_, set) in &mut waiting {
-            set.arguments.iter_mut().try_for_each(&mut place)?;
-        }
-        plan = Plan::ProjectSet(Arc::new(ProjectSet { input: plan, calls }));
-    }
-    Ok(plan)
+    Plan::Window(Arc::new(WindowNode { input, calls }))
 }
 
 /// Replaces pending results by columns.
@@ -324,92 +280,4 @@ pub(super) fn replace(expression: &mut Expression, column: &dyn Fn(Pending) -> O
         Ok(())
     });
     replaced.expect("the visit returns no errors");
-}
-
-/// Creates the columns, and removes duplicates and sorts.
-fn finish(
-    plan: Plan,
-    outputs: Outputs,
-    distinct: Option<&AstDistinct>,
-    order_syntax: &[OrderByExpr],
-) -> Result<BoundQuery, SqlError> {
-    let Outputs {
-        values,
-        columns,
-        order,
-        distinct_on,
-        ..
-    } = outputs;
-    let is_distinct = matches!(distinct, Some(AstDistinct::Distinct));
-    if is_distinct || !distinct_on.is_empty() {
-        check_equality(&values, is_distinct)?;
-    }
-    let width = values.len();
-    let mut expressions: Vec<Expression> =
-        values.into_iter().map(|value| value.expression).collect();
-    let mut position = |expression: &Expression| {
-        let known = expressions.iter().position(|known| known == expression);
-        known.unwrap_or_else(|| {
-            expressions.push(expression.clone());
-            expressions.len() - 1
-        })
-    };
-    let mut keys = Vec::new();
-    for (key, syntax) in order.into_iter().zip(order_syntax) {
-        let index = position(&key.value.expression);
-        if is_distinct && index >= width {
-            let message = "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
-            let error = SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message);
-            return Err(error.at_expression(&syntax.expr));
-        }
-        let value = TypedExpression {
-            expression: Expression::Column(index),
-            ..key.value
-        };
-        keys.push(SortKey { value, ..key });
-    }
-    let distinct_on: Vec<usize> = distinct_on.iter().map(position).collect();
-    let first_keys = keys.iter().take(distinct_on.len());
-    let mut first_keys = first_keys.map(|key| &key.value.expression);
-    if first_keys
-        .any(|key| !matches!(key, Expression::Column(index) if distinct_on.contains(index)))
-    {
-        let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
-        return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
-    }
-    let has_hidden = expressions.len() > width;
-    let mut plan = plan.project(expressions);
-    if is_distinct {
-        let input = plan;
-        plan = Plan::Distinct(Arc::new(Distinct { input, keys: None }));
-    }
-    if !keys.is_empty() {
-        plan = Plan::Sort(Arc::new(Sort {
-            input: plan,
-            keys,
-            limit: None,
-        }));
-    }
-    if !distinct_on.is_empty() {
-        let keys = distinct_on.into_iter().map(Expression::Column).collect();
-        let input = plan;
-        plan = Plan::Distinct(Arc::new(Distinct {
-            input,
-            keys: Some(keys),
-        }));
-    }
-    if has_hidden {
-        plan = plan.project((0..width).map(Expression::Column).collect());
-    }
-    Ok(BoundQuery { plan, columns })
-}
-
-/// Checks that the values can be compared.
-fn check_equality(values: &[TypedExpression], is_distinct: bool) -> Result<(), SqlError> {
-    let is_json = |value: &&TypedExpression| value.sql_type == SqlType::Json;
-    if is_distinct && values.iter().any(|value| is_json(&value)) {
-        let message = "could not identify an equality operator for type json";
-        return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, message));
-    }
-    Ok(())
 }

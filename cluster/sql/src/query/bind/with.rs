@@ -1,239 +1,228 @@
 //! `WITH` queries, also recursive ones.
 
-use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_parser::ast::{self, QueryBody};
 use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{Cte as AstCte, SetExpr, With as AstWith};
 
-use super::{BoundQuery, Context, OutputColumn, set_operation};
-use crate::expression::bind::{Clause, identifier, unsupported_syntax};
-use crate::query::plan::{Cte, CteScan, Plan, SetOperator, With};
-use crate::sql_type::SqlType;
+use super::recursion::binding_order;
+use super::{BoundQuery, Context, OutputColumn, too_complex};
+use crate::catalog::Name;
+use crate::expression::bind::Clause;
+use crate::position::Locate as _;
+use crate::query::plan::{Cte, CteScan, Plan};
+use crate::sql_type::{SqlType, TypeModifier};
+
+/// Maximum number of queries of one `WITH`. Too low: generated statements are refused. Too high: a
+/// chain of queries that read each other overflows the stack.
+const CTE_COUNT_MAX: usize = 200;
 
 /// `WITH` queries that a query can use.
 pub(crate) struct CteScope<'c> {
-    cte: BoundCte,
+    /// Scans by their names, or the errors for reading them. Later entries hide earlier ones.
+    ctes: Vec<(Name, Result<BoundQuery, SqlError>)>,
     parent: Option<&'c CteScope<'c>>,
-}
-
-/// `WITH` query as others see it.
-struct BoundCte {
-    name: String,
-    number: usize,
-    columns: Vec<OutputColumn>,
-    /// Set while the recursive step is bound.
-    is_working_table: bool,
-    is_used: Cell<bool>,
 }
 
 /// Function that binds what follows `WITH`.
 pub(crate) type BindBody<'b> = &'b mut dyn FnMut(&Context<'_>) -> Result<BoundQuery, SqlError>;
 
 impl<'c> CteScope<'c> {
-    /// Adds a `WITH` query whose rows the execution provides.
-    pub(crate) fn provided(
-        name: &str,
-        number: usize,
-        columns: Vec<OutputColumn>,
+    /// Creates the empty scope of a `WITH` whose queries have these names.
+    pub(crate) fn new<'n>(
+        names: impl IntoIterator<Item = &'n Name>,
         parent: Option<&'c CteScope<'c>>,
-    ) -> Self {
-        let cte = BoundCte {
-            name: name.to_owned(),
-            number,
-            columns,
-            is_working_table: false,
-            is_used: Cell::new(false),
-        };
-        Self { cte, parent }
+    ) -> Result<Self, SqlError> {
+        let mut known = BTreeSet::new();
+        if let Some(name) = names.into_iter().find(|name| !known.insert(*name)) {
+            let message = format!("WITH query name \"{name}\" specified more than once");
+            return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
+        }
+        if known.len() > CTE_COUNT_MAX {
+            return Err(too_complex());
+        }
+        Ok(Self {
+            ctes: Vec::new(),
+            parent,
+        })
     }
 
-    /// Finds a `WITH` query by its name.
-    pub(super) fn find(&self, name: &str) -> Option<(Plan, &[OutputColumn])> {
-        if self.cte.name != name {
-            return self.parent?.find(name);
+    /// Adds a query whose first columns get the names of `aliases`.
+    pub(crate) fn add(
+        &mut self,
+        name: &Name,
+        aliases: &[Name],
+        number: usize,
+        columns: Vec<OutputColumn>,
+    ) -> Result<(), SqlError> {
+        let scan = scan(name, aliases, number, columns, false)?;
+        self.ctes.push((name.clone(), Ok(scan)));
+        Ok(())
+    }
+
+    /// Adds a query that cannot be read.
+    pub(crate) fn refuse(&mut self, name: &Name, error: SqlError) {
+        self.ctes.push((name.clone(), Err(error)));
+    }
+
+    /// Returns a scan of the query with a name.
+    pub(super) fn find(&self, name: &str) -> Option<Result<BoundQuery, SqlError>> {
+        match self.ctes.iter().rfind(|(known, _)| **known == *name) {
+            Some((_, scan)) => Some(scan.clone()),
+            None => self.parent?.find(name),
         }
-        self.cte.is_used.set(true);
-        let columns = self.cte.columns.iter();
-        let scan = CteScan {
-            cte: self.cte.number,
-            name: self.cte.name.as_str().into(),
-            alias: None,
-            columns: columns.map(|column| Arc::clone(&column.name)).collect(),
-            is_working_table: self.cte.is_working_table,
-        };
-        Some((Plan::CteScan(scan.into()), &self.cte.columns))
     }
 }
 
-impl Context<'_> {
+/// Returns a scan of the rows of a query.
+fn scan(
+    name: &Name,
+    aliases: &[Name],
+    number: usize,
+    mut columns: Vec<OutputColumn>,
+    is_working_table: bool,
+) -> Result<BoundQuery, SqlError> {
+    if aliases.len() > columns.len() {
+        let message = format!(
+            "WITH query \"{name}\" has {} columns available but {} columns specified",
+            columns.len(),
+            aliases.len()
+        );
+        return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+    }
+    for (column, alias) in columns.iter_mut().zip(aliases) {
+        column.name = (&**alias).into();
+    }
+    let scan = CteScan {
+        cte: number,
+        name: (&**name).into(),
+        alias: None,
+        columns: columns
+            .iter()
+            .map(|column| Arc::clone(&column.name))
+            .collect(),
+        is_working_table,
+    };
+    Ok(BoundQuery {
+        plan: Plan::CteScan(scan.into()),
+        columns,
+    })
+}
+
+impl<'q> Context<'q> {
+    /// Returns the context in which these `WITH` queries are visible.
+    pub(crate) fn with_ctes(self, scope: &'q CteScope<'q>) -> Self {
+        Self {
+            ctes: Some(scope),
+            ..self
+        }
+    }
+
+    /// Returns the number for a new `WITH` query.
+    pub(crate) fn next_cte_number(&self) -> usize {
+        self.binder.next_cte.replace(self.binder.next_cte.get() + 1)
+    }
+
     /// Binds `WITH` queries, and then what can use them.
     pub(crate) fn bind_with(
         &self,
-        with: &AstWith,
+        with: &ast::With,
         body: BindBody<'_>,
     ) -> Result<BoundQuery, SqlError> {
-        let mut names = std::collections::BTreeSet::new();
-        for cte in &with.cte_tables {
-            let name = identifier(&cte.alias.name);
-            if !names.insert(name.clone()) {
-                let message = format!("WITH query name \"{name}\" specified more than once");
-                return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
-            }
-        }
-        self.bind_ctes(&with.cte_tables, with.recursive, Vec::new(), body)
+        let mut scope = CteScope::new(with.ctes.iter().map(|cte| &cte.name), self.ctes)?;
+        let ctes = self.bind_ctes(&mut scope, &with.ctes, with.is_recursive)?;
+        let mut bound = body(&self.with_ctes(&scope))?;
+        bound.plan = bound.plan.with_ctes(ctes);
+        Ok(bound)
     }
 
-    /// Binds the first query of `rest` in view of those before it, then the others.
-    fn bind_ctes(
+    /// Binds queries and adds them to a scope. All are materialized: `NOT MATERIALIZED` never changes rows.
+    pub(crate) fn bind_ctes(
         &self,
-        rest: &[AstCte],
+        scope: &mut CteScope<'_>,
+        ctes: &[ast::Cte],
         is_recursive: bool,
-        mut bound: Vec<Cte>,
-        body: BindBody<'_>,
-    ) -> Result<BoundQuery, SqlError> {
-        let Some((next, rest)) = rest.split_first() else {
-            let body = body(self)?;
-            let with = With {
-                ctes: bound,
-                body: body.plan,
+    ) -> Result<Vec<Cte>, SqlError> {
+        let order = if is_recursive {
+            binding_order(ctes)?
+        } else {
+            ctes.iter().map(|cte| (cte, false)).collect()
+        };
+        let mut plans = Vec::new();
+        for (cte, reads_itself) in order {
+            let number = self.next_cte_number();
+            let context = self.with_ctes(scope);
+            let (bound, recursion) = if reads_itself {
+                let (first, step) = self
+                    .binder
+                    .nested(|| context.bind_recursive(cte, number, &mut plans))?;
+                (first, Some(step))
+            } else {
+                let mut bound = context.bind_query(&cte.query)?;
+                bound.finish_types(context)?;
+                (bound, None)
             };
-            return Ok(BoundQuery {
-                plan: Plan::With(with.into()),
-                columns: body.columns,
+            plans.push(Cte {
+                number,
+                name: (&*cte.name).into(),
+                plan: bound.plan,
+                recursion,
             });
-        };
-        let number = self.binder.next_cte.get();
-        self.binder.next_cte.set(number + 1);
-        let name = identifier(&next.alias.name);
-        let (cte, columns) = self.bind_cte(next, &name, number, is_recursive)?;
-        bound.push(cte);
-        let scope = CteScope {
-            cte: BoundCte {
-                name,
-                number,
-                columns,
-                is_working_table: false,
-                is_used: Cell::new(false),
-            },
-            parent: self.ctes,
-        };
-        let context = Context {
-            ctes: Some(&scope),
-            ..*self
-        };
-        self.binder
-            .nested(|| context.bind_ctes(rest, is_recursive, bound, body))
+            scope
+                .add(&cte.name, &cte.columns, number, bound.columns)
+                .map_err(|error| error.at(cte.position))?;
+        }
+        Ok(plans)
     }
 
-    fn bind_cte(
+    /// Binds a query that reads itself. Returns its first rows, and the recursion. Its own `WITH`
+    /// queries, which both can read, are added to `plans`.
+    fn bind_recursive(
         &self,
-        cte: &AstCte,
-        name: &str,
+        cte: &ast::Cte,
         number: usize,
-        is_recursive: bool,
-    ) -> Result<(Cte, Vec<OutputColumn>), SqlError> {
-        let rename = |bound: &mut BoundQuery| {
-            let aliases = &cte.alias.columns;
-            if aliases.len() > bound.columns.len() {
-                let message = format!(
-                    "WITH query \"{name}\" has {} columns available but {} columns specified",
-                    bound.columns.len(),
-                    aliases.len()
-                );
-                return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
-            }
-            for (column, alias) in bound.columns.iter_mut().zip(aliases) {
-                column.name = identifier(&alias.name).into();
-            }
-            Ok(())
+        plans: &mut Vec<Cte>,
+    ) -> Result<(BoundQuery, (Plan, bool)), SqlError> {
+        let QueryBody::SetOperation {
+            is_all,
+            left,
+            right,
+            ..
+        } = &cte.query.body
+        else {
+            unreachable!("the form of recursive queries was checked");
         };
-        let union = match &*cte.query.body {
-            SetExpr::SetOperation {
-                left,
-                op,
-                set_quantifier,
-                right,
-            } if is_recursive
-                && cte.query.order_by.is_none()
-                && cte.query.limit_clause.is_none() =>
-            {
-                let (operator, is_all) = set_operation::operator(*op, *set_quantifier)?;
-                (operator == SetOperator::Union && cte.query.with.is_none())
-                    .then_some((left, right, is_all))
-            }
-            _ => None,
-        };
-        let Some((left, right, is_all)) = union else {
-            let mut bound = self.bind_query(&cte.query)?;
-            bound.finish_types(*self)?;
-            rename(&mut bound)?;
-            let cte = Cte {
-                number,
-                name: name.into(),
-                plan: bound.plan,
-                recursion: None,
-            };
-            return Ok((cte, bound.columns));
-        };
-        let mut first = self.binder.nested(|| self.bind_set(left))?;
-        let original = first.clone();
+        let inner = cte.query.with.iter().flat_map(|with| &with.ctes);
+        let mut scope = CteScope::new(inner.map(|cte| &cte.name), self.ctes)?;
+        if let Some(with) = &cte.query.with {
+            plans.extend(self.bind_ctes(&mut scope, &with.ctes, with.is_recursive)?);
+        }
+        let mut first = self.with_ctes(&scope).bind_query(left)?;
         first.finish_types(*self)?;
-        rename(&mut first)?;
-        let scope = CteScope {
-            cte: BoundCte {
-                name: name.to_owned(),
-                number,
-                columns: first.columns.clone(),
-                is_working_table: true,
-                is_used: Cell::new(false),
-            },
-            parent: self.ctes,
-        };
-        let context = Context {
-            ctes: Some(&scope),
-            ..*self
-        };
-        let mut step = self.binder.nested(|| context.bind_set(right))?;
-        if !scope.cte.is_used.get() {
-            // An ordinary union.
-            let mut bound = self.combine(SetOperator::Union, is_all, original, step)?;
-            rename(&mut bound)?;
-            let cte = Cte {
-                number,
-                name: name.into(),
-                plan: bound.plan,
-                recursion: None,
-            };
-            return Ok((cte, bound.columns));
-        }
-        if step.columns.len() != first.columns.len() {
-            let message = "each UNION query must have the same number of columns";
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
-        Self::check_step_types(name, &first, &step)?;
-        let types: Vec<SqlType> = first
+        let working_table = scan(&cte.name, &cte.columns, number, first.columns.clone(), true)?;
+        scope.ctes.push((cte.name.clone(), Ok(working_table)));
+        let mut step = self.with_ctes(&scope).bind_operand(right)?;
+        Self::check_step_types(&cte.name, &first, &step)?;
+        let types: Vec<_> = first
             .columns
             .iter()
             .map(|column| column.sql_type.clone())
             .collect();
-        let empty = self.empty_scope();
-        self.with_binder(&empty, Clause::Select, |binder| {
+        if !is_all {
+            types.iter().try_for_each(SqlType::check_equality)?;
+        }
+        self.with_binder(&self.empty_scope(), Clause::Select, |binder| {
             step.convert_columns(binder, &types)
         })?;
-        let cte = Cte {
-            number,
-            name: name.into(),
-            plan: first.plan,
-            recursion: Some((step.plan, !is_all)),
-        };
-        Ok((cte, first.columns))
+        Ok((first, (step.plan, !is_all)))
     }
 
     /// Checks that the step does not need wider types than the first rows.
     fn check_step_types(name: &str, first: &BoundQuery, step: &BoundQuery) -> Result<(), SqlError> {
-        if first.columns.is_empty() {
-            return Err(unsupported_syntax("a recursive query without columns"));
+        if step.columns.len() != first.columns.len() {
+            let message = "each UNION query must have the same number of columns";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         for (index, (column, next)) in first.columns.iter().zip(&step.columns).enumerate() {
             let common = crate::expression::common_type([&column.sql_type, &next.sql_type]);
@@ -241,7 +230,9 @@ impl Context<'_> {
                 let message = format!("UNION types {one} and {two} cannot be matched");
                 SqlError::new(SqlState::DATATYPE_MISMATCH, message)
             })?;
-            if common != column.sql_type {
+            let loses_modifier =
+                column.modifier != TypeModifier::NONE && column.modifier != next.modifier;
+            if common != column.sql_type || loses_modifier {
                 let message = format!(
                     "recursive query \"{name}\" column {} has type {} in non-recursive term but type {common} overall",
                     index + 1,

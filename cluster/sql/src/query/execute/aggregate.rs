@@ -57,9 +57,14 @@ impl Accumulator {
         }
     }
 
-    fn finish(self, aggregate: &Aggregate, evaluator: &Evaluator<'_>) -> Result<Datum, SqlError> {
+    fn finish(
+        self,
+        aggregate: &Aggregate,
+        keys: &[Datum],
+        evaluator: &Evaluator<'_>,
+    ) -> Result<Datum, SqlError> {
         let direct = aggregate.direct.iter();
-        let direct = direct.map(|argument| evaluator.evaluate(argument, &[]));
+        let direct = direct.map(|argument| evaluator.evaluate(argument, keys));
         let direct = direct.collect::<Result<Vec<_>, _>>()?;
         let state = match self {
             Self::Plain(state) => state,
@@ -170,7 +175,7 @@ impl Cursor for AggregateCursor {
         run.charge_row(environment)?;
         let evaluator = run.evaluator(environment, &self.outer);
         for (accumulator, aggregate) in accumulators.into_iter().zip(&self.node.aggregates) {
-            row.push(accumulator.finish(aggregate, &evaluator)?);
+            row.push(accumulator.finish(aggregate, &row, &evaluator)?);
         }
         row.push(Datum::Int4(i32::try_from(number).unwrap_or(i32::MAX)));
         Ok(Some(row))

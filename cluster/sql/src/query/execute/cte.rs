@@ -51,6 +51,19 @@ impl WithCursor {
             body: None,
         }
     }
+
+    /// Drops what subqueries have cached from an earlier execution, in which the queries may have had
+    /// other rows.
+    fn invalidate_readers(&self, run: &Run) -> Result<(), SqlError> {
+        let mut found = Vec::new();
+        if self.with.readers.get().is_none() {
+            Plan::With(Arc::clone(&self.with)).find_readers(&self.with.ctes, &mut found)?;
+        }
+        for reader in self.with.readers.get_or_init(|| found) {
+            run.invalidate(reader);
+        }
+        Ok(())
+    }
 }
 
 impl Cursor for WithCursor {
@@ -58,6 +71,7 @@ impl Cursor for WithCursor {
         let body = if let Some(body) = &mut self.body {
             body
         } else {
+            self.invalidate_readers(run)?;
             for cte in &self.with.ctes {
                 let first = open(&cte.plan, &self.outer);
                 let source = match &cte.recursion {

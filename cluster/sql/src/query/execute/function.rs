@@ -67,8 +67,8 @@ impl Cursor for FunctionCursor {
                 Some(value) => {
                     is_finished = false;
                     match value {
-                        Datum::Record(fields) if *width > 1 => row.extend(fields.iter().cloned()),
-                        Datum::Null if *width > 1 => row.resize(row.len() + width, Datum::Null),
+                        Datum::Record(fields) => row.extend(fields.iter().cloned()),
+                        Datum::Null => row.resize(row.len() + width, Datum::Null),
                         value => row.push(value),
                     }
                 }

@@ -195,7 +195,13 @@ impl Explainer<'_> {
             Expression::IsBool(value, false) => self.write_test(value, "IS FALSE", scope, out),
             Expression::Compare(comparison, operands) => {
                 let symbol = format!(" {} ", symbol(*comparison));
-                self.write_list(&operands[..], ["(", &symbol, ")"], scope, out)
+                let operands = match &operands[0] {
+                    Expression::Call(call) if call.function.name == "row_order" => {
+                        &call.arguments[..]
+                    }
+                    _ => &operands[..],
+                };
+                self.write_list(operands, ["(", &symbol, ")"], scope, out)
             }
             Expression::Call(call) => self.write_call(call, scope, out),
             Expression::Case(branches, otherwise) => {
@@ -368,7 +374,12 @@ impl Explainer<'_> {
     }
 
     /// Returns the call of an aggregate function.
-    pub(super) fn aggregate(&mut self, aggregate: &Aggregate, scope: Scope<'_>) -> String {
+    pub(super) fn aggregate(
+        &mut self,
+        aggregate: &Aggregate,
+        keys: &[Arc<str>],
+        scope: Scope<'_>,
+    ) -> String {
         self.bounded(|explainer, out| {
             write!(out, "{}(", aggregate.function.name)?;
             if aggregate.is_distinct {
@@ -378,12 +389,12 @@ impl Explainer<'_> {
                 out.write_char('*')?;
             }
             let is_ordered_set = aggregate.function.is_ordered_set();
-            let arguments = if is_ordered_set {
-                &aggregate.direct
+            let (arguments, row) = if is_ordered_set {
+                (&aggregate.direct, keys)
             } else {
-                &aggregate.arguments
+                (&aggregate.arguments, scope.row)
             };
-            explainer.write_list(arguments, ["", ", ", ""], scope, out)?;
+            explainer.write_list(arguments, ["", ", ", ""], Scope { row, ..scope }, out)?;
             let order = aggregate.order.iter();
             let order: Vec<_> = order.map(|key| explainer.sort_key(key, scope)).collect();
             let order = order.join(", ");

@@ -467,7 +467,7 @@ impl<'c> Explainer<'c> {
         let keys = grouping.keys.iter().map(|key| self.text(key, scope).into());
         let keys: Names = keys.collect();
         let aggregates = grouping.aggregates.iter();
-        let aggregates = aggregates.map(|call| self.aggregate(call, scope).into());
+        let aggregates = aggregates.map(|call| self.aggregate(call, &keys, scope).into());
         let aggregates: Names = aggregates.collect();
         let node = match grouping.sets.as_slice() {
             [set] if set.is_empty() => Node::new("Aggregate", vec![input]),

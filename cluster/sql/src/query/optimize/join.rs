@@ -322,9 +322,11 @@ fn lookup_join(
         capture_outer(condition, &mut captures);
     }
     for (left, right) in keys {
+        let mut right = right.clone();
+        capture_outer(&mut right, &mut captures);
         captures.push(left.clone());
         let outer = Expression::Outer(captures.len() - 1);
-        let operands = Box::new([right.clone(), outer]);
+        let operands = Box::new([right, outer]);
         conditions.push(Expression::Compare(Comparison::Equal, operands));
     }
     let looked_up = push(table.clone(), conditions);

@@ -131,9 +131,7 @@ fn prune_aggregate(node: &mut AggregateNode) {
     node.keys.iter().for_each(|key| mark(key, &mut below));
     for aggregate in &node.aggregates {
         let expressions = aggregate.arguments.iter().chain(&aggregate.filter);
-        expressions
-            .chain(&aggregate.direct)
-            .for_each(|part| mark(part, &mut below));
+        expressions.for_each(|part| mark(part, &mut below));
         mark_keys(&aggregate.order, &mut below);
     }
     prune(&mut node.input, &below);

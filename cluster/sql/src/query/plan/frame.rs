@@ -1,10 +1,12 @@
 //! Frames of window functions.
 
+use pyralog_parser::ast;
+pub(crate) use pyralog_parser::ast::{FrameExclusion as Exclusion, FrameUnits};
 use pyralog_types::{SqlError, SqlState};
-use sqlparser::ast::{WindowFrame, WindowFrameBound, WindowFrameUnits};
 
 use super::SortKey;
 use crate::expression::{CastContext, Expression, ExpressionBinder, TypedExpression};
+use crate::position::Locate as _;
 use crate::sql_type::SqlType;
 
 /// Rows of a partition that a window function sees.
@@ -14,25 +16,6 @@ pub(crate) struct Frame {
     pub(crate) start: FrameBound,
     pub(crate) end: FrameBound,
     pub(crate) exclusion: Exclusion,
-}
-
-/// Rows around the current one that a frame leaves out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Exclusion {
-    NoOthers,
-    CurrentRow,
-    /// Current row and its peers.
-    Group,
-    /// Peers of the current row.
-    Ties,
-}
-
-/// Meaning of the distances of a frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FrameUnits {
-    Rows,
-    Range,
-    Groups,
 }
 
 /// End of a frame.
@@ -46,11 +29,10 @@ pub(crate) enum FrameBound {
 }
 
 impl Frame {
-    /// Binds a frame. Without one, it ends with the peers of the current row.
+    /// Binds a frame, whose bounds the grammar has checked. Without one, it ends with the peers of the current row.
     pub(crate) fn bind(
         binder: &mut ExpressionBinder<'_>,
-        frame: Option<&WindowFrame>,
-        exclusion: Exclusion,
+        frame: Option<&ast::WindowFrame>,
         order: &[SortKey],
     ) -> Result<Self, SqlError> {
         let Some(frame) = frame else {
@@ -58,88 +40,70 @@ impl Frame {
                 units: FrameUnits::Range,
                 start: FrameBound::UnboundedPreceding,
                 end: FrameBound::CurrentRow,
-                exclusion,
+                exclusion: Exclusion::NoOthers,
             });
         };
-        let units = match frame.units {
-            WindowFrameUnits::Rows => FrameUnits::Rows,
-            WindowFrameUnits::Range => FrameUnits::Range,
-            WindowFrameUnits::Groups => FrameUnits::Groups,
-        };
-        let error = |message: &str| SqlError::new(SqlState::WINDOWING, message);
+        let units = frame.units;
         if units == FrameUnits::Groups && order.is_empty() {
-            return Err(error("GROUPS mode requires an ORDER BY clause"));
+            let message = "GROUPS mode requires an ORDER BY clause";
+            return Err(SqlError::new(SqlState::WINDOWING, message));
         }
-        let mut bound = |bound: &WindowFrameBound, is_start: bool| {
-            let (distance, is_preceding) = match bound {
-                WindowFrameBound::CurrentRow => return Ok(FrameBound::CurrentRow),
-                WindowFrameBound::Preceding(None) if is_start => {
-                    return Ok(FrameBound::UnboundedPreceding);
-                }
-                WindowFrameBound::Following(None) if !is_start => {
-                    return Ok(FrameBound::UnboundedFollowing);
-                }
-                WindowFrameBound::Preceding(None) => {
-                    return Err(error("frame end cannot be UNBOUNDED PRECEDING"));
-                }
-                WindowFrameBound::Following(None) => {
-                    return Err(error("frame start cannot be UNBOUNDED FOLLOWING"));
-                }
-                WindowFrameBound::Preceding(Some(distance)) => (distance, true),
-                WindowFrameBound::Following(Some(distance)) => (distance, false),
-            };
-            let distance = binder.bind(distance)?;
-            let is_column = |part: &Expression| matches!(part, Expression::Column(_));
-            if distance.expression.contains(&mut |part| is_column(part)) {
-                let message = format!("argument of {} must not contain variables", frame.units);
-                return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+        let mut bind = |bound: &ast::FrameBound| match bound {
+            ast::FrameBound::CurrentRow => Ok(FrameBound::CurrentRow),
+            ast::FrameBound::Preceding(None) => Ok(FrameBound::UnboundedPreceding),
+            ast::FrameBound::Following(None) => Ok(FrameBound::UnboundedFollowing),
+            ast::FrameBound::Preceding(Some(offset)) => {
+                bind_offset(binder, offset, units, order).map(FrameBound::Preceding)
             }
-            let distance = if units == FrameUnits::Range {
-                let [key] = order else {
-                    return Err(error(
-                        "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
-                    ));
-                };
-                bind_distance(binder, distance, &key.value.sql_type)?
-            } else {
-                let from = distance.sql_type.clone();
-                let count = binder.convert(distance, &SqlType::Int8, CastContext::Assignment)?;
-                count.ok_or_else(|| {
-                    let units = frame.units;
-                    let message =
-                        format!("argument of {units} must be type bigint, not type {from}");
-                    SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-                })?
-            };
-            Ok(if is_preceding {
-                FrameBound::Preceding(distance.expression)
-            } else {
-                FrameBound::Following(distance.expression)
-            })
-        };
-        let start = bound(&frame.start_bound, true)?;
-        let end = match &frame.end_bound {
-            Some(end) => bound(end, false)?,
-            None => FrameBound::CurrentRow,
-        };
-        let message = match (&start, &end) {
-            (FrameBound::CurrentRow, FrameBound::Preceding(_)) => {
-                "frame starting from current row cannot have preceding rows"
-            }
-            (FrameBound::Following(_), FrameBound::Preceding(_) | FrameBound::CurrentRow) => {
-                "frame starting from following row cannot have preceding rows"
-            }
-            _ => {
-                return Ok(Self {
-                    units,
-                    start,
-                    end,
-                    exclusion,
-                });
+            ast::FrameBound::Following(Some(offset)) => {
+                bind_offset(binder, offset, units, order).map(FrameBound::Following)
             }
         };
-        Err(error(message))
+        Ok(Self {
+            units,
+            start: bind(&frame.start)?,
+            end: frame
+                .end
+                .as_ref()
+                .map_or(Ok(FrameBound::CurrentRow), bind)?,
+            exclusion: frame.exclusion,
+        })
     }
+}
+
+fn bind_offset(
+    binder: &mut ExpressionBinder<'_>,
+    expr: &ast::Expr,
+    units: FrameUnits,
+    order: &[SortKey],
+) -> Result<Expression, SqlError> {
+    let keyword = match units {
+        FrameUnits::Rows => "ROWS",
+        FrameUnits::Range => "RANGE",
+        FrameUnits::Groups => "GROUPS",
+    };
+    let offset = binder.bind(expr)?;
+    let offset = if units == FrameUnits::Range {
+        let [key] = order else {
+            let message =
+                "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column";
+            return Err(SqlError::new(SqlState::WINDOWING, message));
+        };
+        bind_distance(binder, offset, &key.value.sql_type)
+            .map_err(|error| error.at_expression(expr))?
+    } else {
+        let from = offset.sql_type.clone();
+        let count = binder.convert(offset, &SqlType::Int8, CastContext::Assignment)?;
+        count.ok_or_else(|| {
+            let message = format!("argument of {keyword} must be type bigint, not type {from}");
+            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at_expression(expr)
+        })?
+    };
+    if offset.expression.has_columns() {
+        let message = format!("argument of {keyword} must not contain variables");
+        return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).at_expression(expr));
+    }
+    Ok(offset.expression)
 }
 
 /// Converts the distance of a `RANGE` frame to the type that is added to sort keys of a type.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use pyralog_types::SqlError;
 
-use super::{Access, Bounds, FunctionSource, KeyValue, Plan, RowVersions, SortKey};
-use crate::expression::{Aggregate, Expression, SetCall, WindowCall};
+use super::{Access, Bounds, Cte, FunctionSource, KeyValue, Plan, RowVersions, SortKey};
+use crate::expression::{Aggregate, Expression, SetCall, Volatility, WindowCall};
 use crate::query::plan::FrameBound;
 use crate::stack::with_step;
 
@@ -153,6 +153,7 @@ impl Plan {
             | Self::ColumnarScan(..) => Ok(()),
             Self::With(with) => {
                 let with = Arc::make_mut(with);
+                with.readers.take();
                 for cte in &mut with.ctes {
                     visit(&mut cte.plan)?;
                     if let Some((node, _)) = &mut cte.recursion {
@@ -184,14 +185,70 @@ impl Plan {
         }
     }
 
+    /// Replaces each outer value that the plan gets by an expression.
+    pub(crate) fn substitute_outer(&mut self, values: &[Expression]) -> Result<(), SqlError> {
+        fn visit(expression: &mut Expression, values: &[Expression]) -> Result<(), SqlError> {
+            if let Expression::Outer(index) = expression {
+                *expression = values[*index].clone();
+                return Ok(());
+            }
+            with_step(|| expression.try_for_each_part_mut(&mut |part| visit(part, values)))
+        }
+        self.try_for_each_expression_mut(&mut |expression| visit(expression, values))?;
+        with_step(|| match self {
+            // The right side gets the captures instead.
+            Self::Join(join) if join.captures.is_some() => {
+                Arc::make_mut(join).left.substitute_outer(values)
+            }
+            _ => self.try_for_each_input_mut(&mut |input| input.substitute_outer(values)),
+        })
+    }
+
+    /// Collects the plans of all subqueries that read one of these `WITH` queries. Reports whether
+    /// any part of the plan reads one.
+    pub(crate) fn find_readers(
+        &self,
+        ctes: &[Cte],
+        readers: &mut Vec<Arc<Self>>,
+    ) -> Result<bool, SqlError> {
+        let mut is_reader =
+            matches!(self, Self::CteScan(scan) if ctes.iter().any(|cte| cte.number == scan.cte));
+        // The copy shares its inputs and subqueries.
+        let mut node = self.clone();
+        let mut subqueries = Vec::new();
+        node.try_for_each_expression_mut(&mut |expression| {
+            expression.contains(&mut |part| {
+                if let Expression::Subquery(subquery) = part {
+                    subqueries.push(Arc::clone(&subquery.plan));
+                }
+                false
+            });
+            Ok(())
+        })?;
+        for subquery in subqueries {
+            if subquery.find_readers(ctes, readers)? {
+                is_reader = true;
+                readers.push(subquery);
+            }
+        }
+        node.try_for_each_input_mut(&mut |input| {
+            is_reader |= input.find_readers(ctes, readers)?;
+            Ok(())
+        })?;
+        Ok(is_reader)
+    }
+
     /// Reports whether an expression can have another value or effect when it is evaluated again.
     pub(crate) fn has_volatile(&mut self) -> bool {
         fn visit(expression: &mut Expression, found: &mut bool) -> Result<(), SqlError> {
-            *found |= expression.is_volatile();
-            if let Expression::Subquery(subquery) = expression {
+            // A subquery with captures knows it already.
+            if let Expression::Subquery(subquery) = expression
+                && subquery.captures.is_empty()
+            {
                 *found |= Arc::make_mut(&mut subquery.plan).has_volatile();
             }
-            expression.try_for_each_part_mut(&mut |part| visit(part, found))
+            *found |= expression.own_volatility() == Volatility::Volatile;
+            with_step(|| expression.try_for_each_part_mut(&mut |part| visit(part, found)))
         }
         let mut found = false;
         let visited =

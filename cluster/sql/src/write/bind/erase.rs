@@ -2,48 +2,56 @@
 
 use std::collections::BTreeSet;
 
+use pyralog_parser::ast::{Assignment, Delete, ExprKind, Literal};
 use pyralog_primitives::codec::List;
 use pyralog_types::command::ErasedContent;
 use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::With;
 
-use super::{Bound, BoundCommand, BoundErasure, bind_in, bind_update, parse_item, table_text};
-use crate::catalog::RowKey;
+use super::{BoundErasure, BoundUpdate, RowChange, bind_change};
+use crate::catalog::{RowKey, Table};
 use crate::expression::Expression;
 use crate::expression::bind::Clause;
-use crate::query::{BoundQuery, CHANGE_COLUMN_COUNT, Context, Plan, Scope, optimize_bounded};
-use crate::syntax::{Assignment, Delete, Update, parse_expression};
-use crate::write::rules::TableRules;
+use crate::query::{CHANGE_COLUMN_COUNT, Context, Cte, Plan, Scope, optimize_bounded};
 
-/// Binds `ERASE` with columns: an update that sets them to NULL, and the search for all versions.
-pub(super) fn bind_column_erasure(
+/// Binds `ERASE`: a deletion, or an update that sets the columns to NULL, and the search for all versions.
+pub(super) fn bind_erasure(
     context: Context<'_>,
-    with: Option<&With>,
+    ctes: Vec<Cte>,
     erase: &Delete,
-) -> Result<Bound, SqlError> {
-    let null = parse_expression("NULL")?;
+) -> Result<BoundErasure, SqlError> {
     let assignments = erase.erased_columns.iter().map(|column| Assignment {
         columns: vec![column.clone()],
         is_row: false,
-        value: null.clone(),
+        value: ExprKind::Literal(Literal::Null).into(),
     });
-    let update = Update {
-        table: erase.table.clone(),
-        alias: erase.alias.clone(),
-        assignments: assignments.collect(),
-        from: Vec::new(),
-        condition: erase.condition.clone(),
-        returning: Vec::new(),
+    let assignments: Vec<_> = assignments.collect();
+    let clauses = RowChange {
+        assignments: &assignments,
+        ..erase.into()
     };
-    let (command, outputs) = bind_update(context, with, &update)?;
-    let BoundCommand::Update(change) = command else {
-        return Ok((command, outputs));
-    };
+    let (change, _) = bind_change(context, Vec::new(), &clauses)?;
     let environment = context.binder.environment;
     let table = &change.rules.table;
     environment
         .catalog
         .check_owner(environment.session.role(), table.id)?;
+    let content = if assignments.is_empty() {
+        ErasedContent::All
+    } else {
+        erased_columns(&change)?
+    };
+    // This plan runs first, so it starts the `WITH` queries.
+    let versions = optimize_bounded(bind_versions(context, erase, table)?.with_ctes(ctes))?;
+    Ok(BoundErasure {
+        change,
+        content,
+        versions,
+    })
+}
+
+/// Returns the columns that an update erases.
+fn erased_columns(change: &BoundUpdate) -> Result<ErasedContent, SqlError> {
+    let table = &change.rules.table;
     let mut erased: BTreeSet<usize> = change.columns.iter().copied().collect();
     // A generated column contains what it was computed from.
     for (generated, expression) in &change.rules.generated {
@@ -66,59 +74,39 @@ pub(super) fn bind_column_erasure(
     let positions = erased.into_iter().map(u16::try_from);
     let positions = positions.collect::<Result<Vec<u16>, _>>();
     let positions = positions.expect("the number of columns is bounded");
-    let versions = bind_versions(context, with, erase, &change.rules)?;
-    let command = BoundCommand::Erase(BoundErasure {
-        change,
-        content: ErasedContent::Columns(List::new(positions).expect("as above")),
-        versions,
-    });
-    Ok((command, outputs))
+    Ok(ErasedContent::Columns(
+        List::new(positions).expect("as above"),
+    ))
 }
 
 /// Binds the search for all versions of rows that `ERASE` concerns.
-pub(super) fn bind_versions(
-    context: Context<'_>,
-    with: Option<&With>,
-    erase: &Delete,
-    rules: &TableRules,
-) -> Result<Plan, SqlError> {
-    let name = &erase.table.value;
-    let table = table_text(rules, name).replace('\'', "''");
-    let alias = erase.alias.as_ref().unwrap_or(&name.name);
-    let item = parse_item(&format!("history('{table}')"), Some(alias))?;
-    let bound = bind_in(context, with, &mut |context| {
-        let source = context.bind_from(std::slice::from_ref(&item))?;
-        let scope = Scope {
-            relations: &source.relations,
-            columns: &source.columns,
-            parent: context.outer,
-            ctes: context.ctes,
-        };
-        let mut plan = source.plan.unwrap_or_else(Plan::one_row);
-        if let Some(condition) = &erase.condition {
-            let bound = context.with_binder(&scope, Clause::Where, |binder| {
-                binder.bind_condition(condition)
-            })?;
-            plan = plan.filter(Some(bound));
+fn bind_versions(context: Context<'_>, erase: &Delete, table: &Table) -> Result<Plan, SqlError> {
+    let (mut plan, relation) =
+        context.scan_history(table, erase.alias.as_ref().unwrap_or(&table.name))?;
+    let scope = Scope {
+        relations: std::slice::from_ref(&relation),
+        columns: &relation.columns,
+        ..context.empty_scope()
+    };
+    if let Some(condition) = &erase.condition {
+        let bound = context.with_binder(&scope, Clause::Where, |binder| {
+            binder.bind_condition(condition)
+        })?;
+        plan = plan.filter(Some(bound));
+    }
+    // Other columns may have had types that cannot be converted.
+    let key = match &table.key {
+        RowKey::Columns(columns) => &**columns,
+        RowKey::Hidden => &[],
+    };
+    let count = table.columns.len();
+    let columns = (0..count).map(|index| {
+        if key.iter().any(|column| column.to_index() == index) {
+            Expression::Column(index)
+        } else {
+            Expression::Constant(Datum::Null)
         }
-        // Other columns may have had types that cannot be converted.
-        let key = match &rules.table.key {
-            RowKey::Columns(columns) => &**columns,
-            RowKey::Hidden => &[],
-        };
-        let count = rules.table.columns.len();
-        let columns = (0..count).map(|index| {
-            if key.iter().any(|column| column.to_index() == index) {
-                Expression::Column(index)
-            } else {
-                Expression::Constant(Datum::Null)
-            }
-        });
-        let columns = columns.chain([Expression::Column(count + CHANGE_COLUMN_COUNT)]);
-        Ok(BoundQuery {
-            plan: plan.project(columns.collect()),
-            columns: Vec::new(),
-        })
-    })?;
-    optimize_bounded(bound.plan)
+    });
+    let columns = columns.chain([Expression::Column(count + CHANGE_COLUMN_COUNT)]);
+    Ok(plan.project(columns.collect()))
 }

@@ -2,25 +2,24 @@
 
 use std::sync::Arc;
 
-use pyralog_types::{Datum, SqlError, SqlState};
-use sqlparser::ast::{Expr, Query, SetExpr, With};
-use sqlparser::tokenizer::Span;
-
-use super::returning::{BoundReturning, bind_returning};
-use super::{
-    Bound, BoundCommand, bind_assignments, bind_in, default_marker, find_column, find_located,
-    generated_error, is_default,
+use pyralog_parser::ast::{
+    ConflictTarget, Expr, Insert, InsertSource, Located, OnConflict, Overriding, Position, Query,
+    QueryBody,
 };
-use crate::catalog::{ConstraintKind, Generation, IndexTerm, Name, Privileges, RowKey, Table};
+use pyralog_types::{Datum, SqlError, SqlState};
+
+use super::assignment::{NewValue, bind_assignments};
+use super::returning::{BoundReturning, bind_inserted, has_subquery};
+use super::{Bound, BoundCommand, default_marker, find_column, find_located, generated_error};
+use crate::catalog::{ConstraintKind, Generation, Name, Privileges, RowKey, Table};
 use crate::expression::bind::Clause;
-use crate::expression::{Expression, TypedExpression};
-use crate::position::{Locate as _, Located, span};
+use crate::expression::{Expression, ExpressionBinder, TypedExpression};
+use crate::position::Locate as _;
 use crate::query::{
-    AssignmentTarget, BoundQuery, Context, Plan, SYSTEM_COLUMN_COUNT, Scope, ScopeColumn,
-    ScopeRelation, Values, optimize_bounded, optimize_expression, table_columns,
+    AssignmentTarget, Context, Cte, Plan, SYSTEM_COLUMN_COUNT, Scope, ScopeColumn, ScopeRelation,
+    Values, optimize_bounded, optimize_expression, project_sets, table_columns,
 };
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::syntax::{ConflictTarget, Insert, InsertSource, OnConflict, Overriding};
 use crate::write::rules::{DefaultRule, TableRules};
 
 /// `INSERT`
@@ -55,15 +54,17 @@ pub(in crate::write) enum Arbiter {
 #[derive(Clone, Debug)]
 pub(in crate::write) struct ConflictUpdate {
     pub(in crate::write) columns: Vec<usize>,
+    /// Further input columns of the values.
+    pub(in crate::write) subqueries: Vec<Expression>,
     pub(in crate::write) values: Vec<Expression>,
     pub(in crate::write) condition: Option<Expression>,
 }
 
 pub(super) fn bind_insert(
     context: Context<'_>,
-    with: Option<&With>,
+    ctes: Vec<Cte>,
     insert: &Insert,
-) -> Result<Bound, SqlError> {
+) -> Result<Bound<BoundCommand>, SqlError> {
     let environment = context.binder.environment;
     let table = find_located(&insert.table, environment)?;
     let rules = Arc::new(TableRules::new(table, environment)?);
@@ -71,28 +72,22 @@ pub(super) fn bind_insert(
     let target = context.binder.accesses.borrow().len();
     context.binder.require(table.id, Privileges::INSERT);
     let mut columns = target_columns(table, &insert.columns)?;
-    let mut parts = None;
-    let bound = bind_in(context, with, &mut |context| {
-        let source = bind_source(context, table, insert, &mut columns)?;
-        let relation = ScopeRelation {
-            name: (&**insert.alias.as_ref().unwrap_or(&table.name)).into(),
-            schema: insert.alias.is_none().then(|| (&*rules.schema_name).into()),
-            columns: table_columns(table),
-            table: Some(Arc::clone(table)),
-        };
-        let conflict = insert.conflict.as_ref();
-        let conflict = conflict.map(|conflict| bind_conflict(context, &rules, &relation, conflict));
-        let scope = Scope {
-            relations: std::slice::from_ref(&relation),
-            columns: &relation.columns,
-            parent: None,
-            ctes: context.ctes,
-        };
-        let returning = bind_returning(context, &scope, &insert.returning)?;
-        parts = Some((conflict.transpose()?, returning));
-        Ok(source)
-    })?;
-    let (conflict, (returning, outputs)) = parts.expect("the body was bound");
+    let plan = bind_source(&context, table, insert, &mut columns)?;
+    let relation = ScopeRelation {
+        schema: insert.alias.is_none().then(|| (&*rules.schema_name).into()),
+        table: Some(Arc::clone(table)),
+        ..ScopeRelation::new(
+            insert.alias.as_ref().unwrap_or(&table.name),
+            table_columns(table),
+        )
+    };
+    let conflict = insert
+        .conflict
+        .as_ref()
+        .map(|conflict| bind_conflict(&context, &rules, &relation, conflict))
+        .transpose()?;
+    let width = table.columns.len() + SYSTEM_COLUMN_COUNT;
+    let (returning, outputs) = bind_inserted(&context, relation, width, &insert.returning)?;
     if let Some(access) = context.binder.accesses.borrow_mut().get_mut(target) {
         let mut is_read = insert
             .conflict
@@ -111,8 +106,8 @@ pub(super) fn bind_insert(
             access.privileges |= Privileges::UPDATE;
         }
     }
-    fold_values(&rules, &columns, &bound.plan)?;
-    let plan = optimize_bounded(bound.plan)?;
+    fold_values(&rules, &columns, &plan)?;
+    let plan = optimize_bounded(plan.with_ctes(ctes))?;
     if conflict
         .as_ref()
         .is_some_and(|conflict: &BoundConflict| conflict.arbiters.is_empty())
@@ -182,32 +177,32 @@ fn target_columns(table: &Table, names: &[Located<Name>]) -> Result<Vec<usize>, 
         let column = find_column(table, name)?;
         if columns.contains(&column) {
             let message = format!("column \"{}\" specified more than once", name.value);
-            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message).at(name.span));
+            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message).at(name.position));
         }
         columns.push(column);
     }
     Ok(columns)
 }
 
-/// Checks the number of values, and leaves only the columns that get one. `value_span` returns the
-/// span of a value.
+/// Checks the number of values, and leaves only the columns that get one. `value_position` returns the
+/// position of a value.
 fn fit_columns(
     columns: &mut Vec<usize>,
     value_count: usize,
     names: &[Located<Name>],
-    value_span: impl FnOnce(usize) -> Span,
+    value_position: impl FnOnce(usize) -> Position,
 ) -> Result<(), SqlError> {
-    let (message, span) = if value_count > columns.len() {
+    let (message, position) = if value_count > columns.len() {
         let message = "INSERT has more expressions than target columns";
-        (message, value_span(columns.len()))
+        (message, value_position(columns.len()))
     } else if let Some(name) = names.get(value_count) {
         let message = "INSERT has more target columns than expressions";
-        (message, name.span)
+        (message, name.position)
     } else {
         columns.truncate(value_count);
         return Ok(());
     };
-    Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(span))
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(position))
 }
 
 /// Returns the treatment of values for a column.
@@ -244,25 +239,30 @@ fn bind_source(
     table: &Table,
     insert: &Insert,
     columns: &mut Vec<usize>,
-) -> Result<BoundQuery, SqlError> {
+) -> Result<Plan, SqlError> {
     let InsertSource::Query(query) = &insert.source else {
         columns.clear();
-        return Ok(BoundQuery {
-            plan: Plan::one_row(),
-            columns: Vec::new(),
-        });
+        return Ok(Plan::one_row());
     };
     if let Some(rows) = plain_values(query) {
-        return bind_rows(context, table, insert, &rows, columns);
+        return bind_rows(context, table, insert, rows, columns);
     }
     let mut bound = context.bind_query(query)?;
-    let value_span = |index| match &*query.body {
-        SetExpr::Select(select) => select.projection.get(index).map(span),
-        _ => None,
-    };
-    fit_columns(columns, bound.columns.len(), &insert.columns, |index| {
-        value_span(index).unwrap_or(Span::empty())
-    })?;
+    if matches!(query.body, QueryBody::Values(_)) {
+        bound.finish_types(*context)?;
+    }
+    fit_columns(
+        columns,
+        bound.columns.len(),
+        &insert.columns,
+        |index| match &query.body {
+            QueryBody::Select(select) => select
+                .items
+                .get(index)
+                .map_or(Position::NONE, |item| item.expr.start()),
+            _ => Position::NONE,
+        },
+    )?;
     let targets = columns.iter().map(|column| {
         let target = AssignmentTarget::from(&table.columns[*column]);
         match treatment(table, *column, insert.overriding) {
@@ -294,20 +294,19 @@ fn bind_source(
             });
         bound.plan = bound.plan.project(values.collect());
     }
-    Ok(bound)
+    Ok(bound.plan)
 }
 
 /// Returns the rows of a query that only consists of `VALUES`. There, each value is converted on its
 /// own, and may be `DEFAULT`.
-fn plain_values(query: &Query) -> Option<Vec<&[Expr]>> {
+fn plain_values(query: &Query) -> Option<&[Vec<Expr>]> {
     let is_plain = query.with.is_none()
-        && query.order_by.is_none()
-        && query.limit_clause.is_none()
-        && query.fetch.is_none();
-    match &*query.body {
-        SetExpr::Values(values) if is_plain => {
-            Some(values.rows.iter().map(|row| row.as_slice()).collect())
-        }
+        && query.order.is_empty()
+        && query.limit.is_none()
+        && query.offset.is_none()
+        && query.locking.is_empty();
+    match &query.body {
+        QueryBody::Values(rows) if is_plain => Some(rows),
         _ => None,
     }
 }
@@ -316,49 +315,51 @@ fn bind_rows(
     context: &Context<'_>,
     table: &Table,
     insert: &Insert,
-    rows: &[&[Expr]],
+    rows: &[Vec<Expr>],
     columns: &mut Vec<usize>,
-) -> Result<BoundQuery, SqlError> {
-    let width = rows.first().map_or(0, |row| row.len());
-    if rows.iter().any(|row| row.len() != width) {
-        let message = "VALUES lists must all be the same length";
-        return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-    }
-    fit_columns(columns, width, &insert.columns, |index| {
-        span(&rows[0][index])
-    })?;
+) -> Result<Plan, SqlError> {
     let targets = columns.iter().map(|column| {
         let target = AssignmentTarget::from(&table.columns[*column]);
         (target, treatment(table, *column, insert.overriding))
     });
     let targets: Vec<_> = targets.collect();
-    let scope = context.empty_scope();
-    let rows = context.with_binder(&scope, Clause::Values, |binder| {
-        let rows = rows.iter().map(|row| {
-            let values = row
-                .iter()
+    let clause = if rows.len() == 1 {
+        Clause::InsertedRow
+    } else {
+        Clause::Values
+    };
+    context.with_binder(&context.empty_scope(), clause, |binder| {
+        let mut bound: Vec<Vec<Expression>> = Vec::with_capacity(rows.len());
+        for row in rows {
+            let values = NewValue::bind_row(binder, row)?;
+            if bound.is_empty() {
+                fit_columns(columns, values.len(), &insert.columns, |index| {
+                    values[index].syntax.start()
+                })?;
+            } else if values.len() != columns.len() {
+                let message = "VALUES lists must all be the same length";
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at_expression(&row[0]));
+            }
+            let values = values
+                .into_iter()
                 .zip(&targets)
                 .map(|(value, (target, treatment))| {
-                    if is_default(value) {
-                        return Ok(Expression::Constant(default_marker()));
-                    }
-                    let bound = binder.bind(value)?;
-                    let bound =
-                        binder.assign(bound, &target.sql_type, target.modifier, &target.name);
-                    let bound = bound.map_err(|error| error.at_expression(value))?;
+                    let value = value.assign(binder, target)?;
                     match treatment {
-                        Treatment::Use => Ok(bound.expression),
-                        Treatment::Ignore => Ok(Expression::Constant(default_marker())),
-                        Treatment::Refuse(error) => Err(error.clone()),
+                        Treatment::Use => Ok(value),
+                        Treatment::Refuse(error) if !is_marker(&value) => Err(error.clone()),
+                        _ => Ok(Expression::Constant(default_marker())),
                     }
                 });
-            values.collect::<Result<Vec<_>, _>>()
-        });
-        rows.collect::<Result<Vec<_>, _>>()
-    })?;
-    Ok(BoundQuery {
-        plan: Plan::Values(Arc::new(Values { rows, width })),
-        columns: Vec::new(),
+            bound.push(values.collect::<Result<_, _>>()?);
+        }
+        Ok(match binder.collected.sets.as_slice() {
+            [] => Plan::Values(Arc::new(Values {
+                rows: bound,
+                width: columns.len(),
+            })),
+            sets => project_sets(Plan::one_row(), bound.remove(0), sets),
+        })
     })
 }
 
@@ -368,7 +369,14 @@ fn bind_conflict(
     target: &ScopeRelation,
     conflict: &OnConflict,
 ) -> Result<BoundConflict, SqlError> {
-    let arbiters = find_arbiters(rules, conflict.target.as_ref())?;
+    let scope = Scope {
+        relations: std::slice::from_ref(target),
+        columns: &target.columns,
+        ..context.empty_scope()
+    };
+    let arbiters = context.with_binder(&scope, Clause::Where, |binder| {
+        find_arbiters(binder, rules, conflict.target.as_ref())
+    })?;
     let Some((assignments, condition)) = &conflict.update else {
         return Ok(BoundConflict {
             arbiters,
@@ -389,12 +397,7 @@ fn bind_conflict(
             is_system: false,
         }
     });
-    let excluded = ScopeRelation {
-        name: "excluded".into(),
-        schema: None,
-        columns: excluded.collect(),
-        table: None,
-    };
+    let excluded = ScopeRelation::new("excluded", excluded.collect());
     let columns = [target.columns.clone(), excluded.columns.clone()].concat();
     let scope = Scope {
         relations: &[target.clone(), excluded],
@@ -402,8 +405,13 @@ fn bind_conflict(
         parent: None,
         ctes: context.ctes,
     };
-    let (columns, mut values) = context.with_binder(&scope, Clause::Update, |binder| {
-        bind_assignments(binder, &rules.table, assignments)
+    let mut new = context.with_binder(&scope, Clause::Update, |binder| {
+        bind_assignments(
+            binder,
+            &rules.table,
+            assignments,
+            offset + rules.table.columns.len(),
+        )
     })?;
     let condition = condition.as_ref().map(|condition| {
         context.with_binder(&scope, Clause::Where, |binder| {
@@ -411,27 +419,24 @@ fn bind_conflict(
         })
     });
     let mut condition = condition.transpose()?;
-    values.iter_mut().try_for_each(optimize_expression)?;
-    condition.iter_mut().try_for_each(optimize_expression)?;
+    new.subqueries
+        .iter_mut()
+        .chain(&mut new.values)
+        .chain(&mut condition)
+        .try_for_each(optimize_expression)?;
     Ok(BoundConflict {
         arbiters,
         update: Some(ConflictUpdate {
-            columns,
-            values,
+            columns: new.columns,
+            subqueries: new.subqueries,
+            values: new.values,
             condition,
         }),
     })
 }
 
-/// Removes parentheses, which have no meaning around a whole expression.
-fn without_parentheses(mut expr: &Expr) -> &Expr {
-    while let Expr::Nested(inner) = expr {
-        expr = inner;
-    }
-    expr
-}
-
 fn find_arbiters(
+    binder: &mut ExpressionBinder<'_>,
     rules: &TableRules,
     target: Option<&ConflictTarget>,
 ) -> Result<Vec<Arbiter>, SqlError> {
@@ -476,52 +481,51 @@ fn find_arbiters(
         }
         Some(ConflictTarget::Columns(columns, predicate)) => (columns, predicate),
     };
-    let mut wanted = Vec::new();
-    for term in target {
-        let term = match without_parentheses(term) {
-            Expr::Identifier(name) => {
-                let name = crate::syntax::to_name(name)?;
-                let Some((position, _)) = table.find_column(&name) else {
-                    let message = format!("column \"{name}\" does not exist");
-                    let error = SqlError::new(SqlState::UNDEFINED_COLUMN, message);
-                    return Err(error.at(span(term)));
-                };
-                position.to_index().to_string()
-            }
-            other => other.to_string().to_lowercase(),
-        };
-        wanted.push(term);
-    }
-    wanted.sort();
-    wanted.dedup();
+    let mut bind = |expr: &Expr| {
+        let mut expression = binder.bind(expr)?.expression;
+        if has_subquery(&expression) {
+            let message = "cannot use subquery in index expression";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        optimize_expression(&mut expression)?;
+        Ok(expression)
+    };
+    let wanted = target
+        .iter()
+        .map(&mut bind)
+        .collect::<Result<Vec<_>, _>>()?;
+    let given = predicate.as_deref().map(bind).transpose()?;
+    let is_wanted = |terms: &[Expression]| {
+        terms.iter().all(|term| wanted.contains(term))
+            && wanted.iter().all(|term| terms.contains(term))
+    };
     let mut arbiters = Vec::new();
     if let RowKey::Columns(key) = &table.key {
-        let mut key: Vec<_> = key
+        let key: Vec<_> = key
             .iter()
-            .map(|column| column.to_index().to_string())
+            .map(|column| Expression::Column(column.to_index()))
             .collect();
-        key.sort();
-        if key == wanted {
+        if is_wanted(&key) {
             arbiters.push(Arbiter::RowKey);
         }
     }
-    let predicate = predicate.as_deref().map(without_parentheses);
-    let predicate = predicate.map(|predicate| predicate.to_string().to_lowercase());
     for (position, rule) in unique {
-        let terms = rule.index.columns.iter().map(|column| match &column.term {
-            IndexTerm::Column(column) => column.to_index().to_string(),
-            IndexTerm::Expression(text, _) => text.to_lowercase(),
-        });
-        let mut terms: Vec<_> = terms.collect();
-        terms.sort();
-        let own = rule
-            .index
-            .predicate
-            .as_ref()
-            .map(|text| text.to_lowercase());
-        if terms == wanted && (own.is_none() || own == predicate) {
+        let is_covered = |needed| given.as_ref().is_some_and(|given| implies(given, needed));
+        if is_wanted(&rule.terms) && rule.predicate.as_ref().is_none_or(is_covered) {
             arbiters.push(Arbiter::Index(position));
         }
     }
     Ok(arbiters)
+}
+
+/// Reports whether a condition follows from another by their `AND` and `OR`.
+fn implies(given: &Expression, needed: &Expression) -> bool {
+    match (given, needed) {
+        (_, Expression::And(parts)) => parts.iter().all(|part| implies(given, part)),
+        (Expression::Or(parts), _) => parts.iter().all(|part| implies(part, needed)),
+        _ if given == needed => true,
+        (_, Expression::Or(parts)) if parts.contains(given) => true,
+        (Expression::And(parts), _) => parts.iter().any(|part| implies(part, needed)),
+        _ => false,
+    }
 }

@@ -8,15 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+pub(crate) use pyralog_parser::ast::OnCommit;
+
 use super::{ConstraintModes, EntryChange, RowChange, Savepoint, Undo, WriteSet, undo_bytes};
 use crate::catalog::ObjectId;
-
-/// `ON COMMIT` action of a temporary table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OnCommit {
-    DeleteRows,
-    Drop,
-}
 
 /// Id of the first temporary object, after that of the schema.
 pub(super) const FIRST_OBJECT: ObjectId = ObjectId::new(ObjectId::TEMPORARY_SCHEMA.get() + 1);

@@ -46,7 +46,7 @@ impl TimeZone {
     }
 
     fn from_interval(text: &str) -> Option<Self> {
-        let Ok(Datum::Interval(interval)) = ColumnType::Interval.parse(text) else {
+        let Ok(Datum::Interval(interval)) = ColumnType::Interval(None).parse(text) else {
             return None;
         };
         let east = i32::try_from(interval.micros / MICROS_PER_SECOND).ok()?;

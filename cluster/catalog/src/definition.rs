@@ -51,6 +51,15 @@ fn column_list(table: &Table, columns: &[ColumnPosition]) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
+fn include_clause(table: &Table, index: Option<ObjectId>) -> String {
+    match index.and_then(|id| table.index(id)) {
+        Some(index) if !index.included.is_empty() => {
+            format!(" INCLUDE ({})", column_list(table, &index.included))
+        }
+        _ => String::new(),
+    }
+}
+
 /// `pg_get_indexdef(index, column, pretty)`
 pub(crate) fn index_definition(arguments: &[Datum], environment: &Environment<'_>) -> Datum {
     let found = arguments.first().and_then(to_id);
@@ -66,7 +75,7 @@ pub(crate) fn index_definition(arguments: &[Datum], environment: &Environment<'_
         return text(&column.unwrap_or_default());
     }
     let mut columns = Vec::new();
-    for column in index.columns.iter() {
+    for column in index.key_columns() {
         let mut text = index_term(&index, &column.term, is_pretty, environment);
         let order = column.order;
         if order.is_descending {
@@ -96,6 +105,7 @@ pub(crate) fn index_definition(arguments: &[Datum], environment: &Environment<'_
         table.unwrap_or_default(),
         columns.join(", "),
     );
+    definition += &include_clause(index.table, Some(index.id));
     if !index.has_distinct_nulls {
         definition += " NULLS NOT DISTINCT";
     }
@@ -168,9 +178,10 @@ pub(crate) fn constraint_definition(
         return Ok(Datum::Null);
     };
     let is_pretty = is_pretty(arguments, 1);
+    let included = include_clause(table, index_of(constraint));
     let mut definition = match &constraint.kind {
         ConstraintKind::PrimaryKey { columns, .. } => {
-            format!("PRIMARY KEY ({})", column_list(table, columns))
+            format!("PRIMARY KEY ({}){included}", column_list(table, columns))
         }
         ConstraintKind::Unique { columns, .. } => {
             let index = index_of(constraint).and_then(|id| find_index(catalog, id));
@@ -180,7 +191,7 @@ pub(crate) fn constraint_definition(
             } else {
                 "NULLS NOT DISTINCT "
             };
-            format!("UNIQUE {nulls}({})", column_list(table, columns))
+            format!("UNIQUE {nulls}({}){included}", column_list(table, columns))
         }
         ConstraintKind::Check(condition) => {
             let condition = deparse_expression(condition, Some(table), is_pretty, environment);

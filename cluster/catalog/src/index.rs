@@ -1,7 +1,5 @@
 //! Indexes as clients see them. The primary key is one, although the rows themselves are sorted by it.
 
-use std::borrow::Cow;
-
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, Constraint, ConstraintKind, IndexColumn, IndexTerm, Name, ObjectId,
     Relation, Table,
@@ -13,7 +11,9 @@ pub(crate) struct IndexInfo<'a> {
     pub(crate) id: ObjectId,
     pub(crate) name: &'a Name,
     pub(crate) table: &'a Table,
-    pub(crate) columns: Cow<'a, [IndexColumn]>,
+    /// Columns of the key, and then the included ones.
+    pub(crate) columns: Vec<IndexColumn>,
+    pub(crate) included: &'a [ColumnPosition],
     pub(crate) is_unique: bool,
     pub(crate) has_distinct_nulls: bool,
     pub(crate) predicate: Option<&'a str>,
@@ -22,6 +22,10 @@ pub(crate) struct IndexInfo<'a> {
 }
 
 impl IndexInfo<'_> {
+    pub(crate) fn key_columns(&self) -> &[IndexColumn] {
+        &self.columns[..self.columns.len() - self.included.len()]
+    }
+
     pub(crate) fn is_primary(&self) -> bool {
         let kind = self.constraint.map(|constraint| &constraint.kind);
         matches!(kind, Some(ConstraintKind::PrimaryKey { .. }))
@@ -58,7 +62,8 @@ pub(crate) fn indexes(table: &Table) -> Vec<IndexInfo<'_>> {
             id: constraint.id,
             name: &constraint.name,
             table,
-            columns: plain_columns(columns).into(),
+            columns: plain_columns(columns),
+            included: &[],
             is_unique: true,
             has_distinct_nulls: true,
             predicate: None,
@@ -72,7 +77,8 @@ pub(crate) fn indexes(table: &Table) -> Vec<IndexInfo<'_>> {
             id: index.id,
             name: &index.name,
             table,
-            columns: index.columns.as_slice().into(),
+            columns: index.all_columns(),
+            included: &index.included,
             is_unique: index.is_unique,
             has_distinct_nulls: index.has_distinct_nulls,
             predicate: index.predicate.as_deref(),

@@ -458,6 +458,7 @@ mod tests {
             }],
             is_unique: false,
             has_distinct_nulls: true,
+            included: Vec::new(),
             predicate: None,
         });
         table

@@ -25,13 +25,15 @@ mod change;
 mod column;
 mod constraint;
 mod create;
-mod default;
 mod describe;
 mod drop;
 mod encoding;
+mod index;
+mod like;
 mod maintenance;
 mod name;
 mod privilege;
+mod reference;
 mod role;
 mod rows;
 mod sequence;
@@ -42,7 +44,7 @@ mod view;
 use pyralog_parser::ast::{CommentTarget, Definition, ObjectKind};
 use pyralog_types::{SqlError, SqlState};
 
-use self::change::{Change, unknown_relation};
+use self::change::Change;
 use self::create::check_schema_name;
 pub use self::describe::{expression_columns, index_column_names, view_relations};
 pub(crate) use self::encoding::{PastColumn, PastTable};
@@ -50,7 +52,7 @@ pub(crate) use self::maintenance::maintain;
 pub(crate) use self::rows::schema_key;
 pub use self::rows::{add_temporary, load_catalog};
 pub use self::text::typed_default;
-use crate::catalog::{Catalog, ConstraintKind, ObjectName, Privileges, Relation};
+use crate::catalog::{Catalog, ColumnPosition, ConstraintKind, ObjectName, Privileges, Relation};
 use crate::query::Limits;
 use crate::session::Environment;
 use crate::statement::StatementResult;
@@ -202,7 +204,10 @@ pub(crate) fn define(
         Definition::AlterTable(alter) => change.alter_table(alter)?,
         Definition::AlterSequence(alter) => change.alter_sequence(alter)?,
         Definition::AlterType(alter) => change.alter_type(alter)?,
-        Definition::RenameSchema(name, new) => change.rename_schema(name, new)?,
+        Definition::RenameSchema(name, new) => {
+            change.rename_schema(name, new)?;
+            change.follow_renames()?;
+        }
         Definition::Drop(drop) => change.drop_objects(drop)?,
         Definition::Comment(target, comment) => change.comment(target, comment.as_deref())?,
         Definition::Role(statement) => change.change_role(statement)?,
@@ -225,6 +230,9 @@ impl Change<'_> {
         self.check_owner(id)?;
         self.check_database(Privileges::CREATE)?;
         check_schema_name(new)?;
+        if new == name {
+            return Err(crate::catalog::CatalogError::DuplicateSchema(new.clone()).into());
+        }
         schema.name = new.clone();
         self.put_schema(schema)?;
         // The schemas of records contain the name.
@@ -245,21 +253,33 @@ impl Change<'_> {
                     ObjectKind::Schema | ObjectKind::Type | ObjectKind::Extension
                 );
                 if is_relation && self.find(name).is_none() {
-                    return Err(unknown_relation(name));
+                    return Err(self.missing_relation(name));
                 }
                 let (id, _) = self.resolve(*kind, name)?;
                 self.check_owner(id)?;
-                self.set_comment(id, None, comment)
+                let is_row_key = self
+                    .catalog
+                    .table(id)
+                    .is_some_and(|table| table.id != id && table.index(id).is_none());
+                self.set_comment(
+                    id,
+                    is_row_key.then_some(ColumnPosition::KEY_INDEX_COMMENT),
+                    comment,
+                )
             }
             CommentTarget::Column(table, column) => {
-                let (id, found) = self.find(table).ok_or_else(|| unknown_relation(table))?;
+                let (id, found) = self.require(table)?;
                 self.check_owner(id)?;
                 let position = match &found {
+                    _ if id != found.id() => {
+                        let message = format!("cannot set comment on relation \"{}\"", table.name);
+                        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+                    }
                     Relation::Table(table) => table.find_column(column).map(|found| found.0),
                     Relation::View(view) => {
                         let found = view.columns.iter().position(|name| name == column);
                         let found = found.and_then(|found| u16::try_from(found).ok());
-                        found.map(crate::catalog::ColumnPosition::new)
+                        found.map(ColumnPosition::new)
                     }
                     Relation::Sequence(_) => None,
                 };
@@ -273,7 +293,7 @@ impl Change<'_> {
                 self.set_comment(id, Some(position), comment)
             }
             CommentTarget::Constraint(name, table) => {
-                let (id, found) = self.find(table).ok_or_else(|| unknown_relation(table))?;
+                let (id, found) = self.require(table)?;
                 self.check_owner(id)?;
                 let constraint = match &found {
                     Relation::Table(table) => {

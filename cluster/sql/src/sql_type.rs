@@ -23,7 +23,9 @@ use std::sync::Arc;
 use pyralog_types::{ColumnType, EnumType, SqlError, SqlState};
 
 pub use self::modifier::TypeModifier;
-pub(crate) use self::name::{NamedType, find_type, parse_type_name, type_modifier};
+pub(crate) use self::name::{
+    NamedType, find_type, parse_type_name, resolve_type_name, type_modifier,
+};
 use crate::catalog::ObjectId;
 
 /// Category of types, which decides between functions of one name.

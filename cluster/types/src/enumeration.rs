@@ -22,6 +22,8 @@ const LABEL_BYTES_MAX: usize = 63;
 /// Enum type: its name and its labels in order.
 #[derive(Clone, Debug)]
 pub struct EnumType {
+    /// Distinguishes types with the same name and labels in different schemas.
+    id: u32,
     name: Text,
     labels: Vec<EnumLabel>,
 }
@@ -83,9 +85,16 @@ impl EnumType {
             checked.push(label);
         }
         Ok(Self {
+            id: 0,
             name,
             labels: checked,
         })
+    }
+
+    /// Returns the type with its id in a catalogue.
+    #[must_use]
+    pub fn with_id(self, id: u32) -> Self {
+        Self { id, ..self }
     }
 
     /// Returns the name of the type.
@@ -107,7 +116,8 @@ impl EnumType {
 impl PartialEq for EnumType {
     fn eq(&self, other: &Self) -> bool {
         let same = |(one, two): (&EnumLabel, &EnumLabel)| one == two && one.text() == two.text();
-        self.name == other.name
+        self.id == other.id
+            && self.name == other.name
             && self.labels.len() == other.labels.len()
             && self.labels.iter().zip(&other.labels).all(same)
     }

@@ -177,6 +177,8 @@ sql_states! {
     INVALID_NAME = "42602";
     /// `reserved_name`
     RESERVED_NAME = "42939";
+    /// `invalid_column_definition`
+    COLUMN_DEFINITION = "42611";
     /// `invalid_cursor_definition`
     CURSOR_DEFINITION = "42P11";
     /// `invalid_table_definition`

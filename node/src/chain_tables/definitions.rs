@@ -282,6 +282,7 @@ impl ChainTable {
                 }],
                 is_unique: true,
                 has_distinct_nulls: true,
+                included: Vec::new(),
                 predicate: None,
             });
             let columns = vec![position];

@@ -238,7 +238,7 @@ pub(super) fn index_rows(environment: &Environment<'_>) -> Result<Vec<Row>, SqlE
 fn index_row(template: &Template<14>, index: &IndexInfo<'_>) -> Row {
     let (mut keys, mut collations) = (Vec::new(), Vec::new());
     let (mut classes, mut options) = (Vec::new(), Vec::new());
-    for column in index.columns.iter() {
+    for column in index.key_columns() {
         let (number, column_type) = match &column.term {
             IndexTerm::Column(position) => {
                 let position = position.to_index();
@@ -258,6 +258,12 @@ fn index_row(template: &Template<14>, index: &IndexInfo<'_>) -> Row {
             i16::from(column.order.is_descending) | i16::from(column.order.has_nulls_first) << 1;
         options.push(Datum::Int2(option));
     }
+    keys.extend(
+        index
+            .included
+            .iter()
+            .map(|position| int2(position.to_index() + 1)),
+    );
     let expressions = index.expressions();
     let is_immediate = index
         .constraint
@@ -266,7 +272,7 @@ fn index_row(template: &Template<14>, index: &IndexInfo<'_>) -> Row {
         id(index.id),
         id(index.table.id),
         int2(index.columns.len()),
-        int2(index.columns.len()),
+        int2(index.key_columns().len()),
         Datum::Bool(index.is_unique),
         Datum::Bool(!index.has_distinct_nulls),
         Datum::Bool(index.is_primary()),

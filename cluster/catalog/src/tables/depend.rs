@@ -253,6 +253,8 @@ pub(super) fn descriptions(environment: &Environment<'_>) -> Result<Vec<Row>, Sq
         template.row([id(public), id(class), Datum::Int4(0), comment])
     });
     let comments = catalog.comments().map(|(object, column, comment)| {
+        let is_key_index = column == Some(ColumnPosition::KEY_INDEX_COMMENT);
+        let column = column.filter(|_| !is_key_index);
         let is_class = catalog
             .relation(object)
             .is_some_and(|relation| match relation {
@@ -262,7 +264,7 @@ pub(super) fn descriptions(environment: &Environment<'_>) -> Result<Vec<Row>, Sq
             });
         let class = if catalog.schema(object).is_some() {
             "pg_namespace"
-        } else if is_class {
+        } else if is_class || is_key_index {
             "pg_class"
         } else if catalog.user_type(object).is_some() {
             "pg_type"

@@ -11,6 +11,9 @@ use super::{Name, ObjectId};
 pub struct ColumnPosition(u16);
 
 impl ColumnPosition {
+    /// Position under which the index of a row key has its comment. It shares its id with the constraint.
+    pub const KEY_INDEX_COMMENT: Self = Self(u16::MAX - 1);
+
     /// Wraps a position.
     pub const fn new(position: u16) -> Self {
         Self(position)
@@ -102,6 +105,8 @@ pub struct Index {
     pub number: u32,
     /// Columns in order.
     pub columns: Vec<IndexColumn>,
+    /// Columns of `INCLUDE`. The index depends on them, but its entries do not contain them.
+    pub included: Vec<ColumnPosition>,
     /// Set if no two entries may have the same values.
     pub is_unique: bool,
     /// Set unless the index is `NULLS NOT DISTINCT`: then NULL is never the same as NULL.
@@ -220,6 +225,17 @@ impl Table {
         self.indexes.iter().find(|index| index.id == id)
     }
 
+    /// Returns the primary key or unique constraint to which an index belongs.
+    pub fn constraint_of_index(&self, id: ObjectId) -> Option<&Constraint> {
+        self.constraints
+            .iter()
+            .find(|constraint| match constraint.kind {
+                ConstraintKind::PrimaryKey { index, .. } => index.unwrap_or(constraint.id) == id,
+                ConstraintKind::Unique { index, .. } => index == id,
+                _ => false,
+            })
+    }
+
     /// Returns the columns of the primary key, if there is one.
     pub fn primary_key(&self) -> Option<&[ColumnPosition]> {
         let kinds = self.constraints.iter().map(|constraint| &constraint.kind);
@@ -237,6 +253,17 @@ impl Table {
         let mut constraints = self.constraints.iter();
         let key = constraints.find(|constraint| is_row_key(&constraint.kind));
         key.map(|constraint| &constraint.name)
+    }
+}
+
+impl Index {
+    /// Returns the columns of the key, and then the included ones.
+    pub fn all_columns(&self) -> Vec<IndexColumn> {
+        let included = self.included.iter().map(|position| IndexColumn {
+            term: IndexTerm::Column(*position),
+            order: ColumnOrder::ASCENDING,
+        });
+        self.columns.iter().cloned().chain(included).collect()
     }
 }
 

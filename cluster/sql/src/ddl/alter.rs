@@ -4,21 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pyralog_parser::ast::{
-    AlterTable, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax, ObjectKind,
-    TableChange,
+    AlterTable, ColumnChange, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax,
+    ObjectKind, TableChange,
 };
-use pyralog_types::{Datum, SqlError, SqlState};
+use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
 
-use super::change::{Change, unknown_relation};
-use super::default::uses_sequence;
+use super::change::Change;
+use super::column::check_column_name;
 use super::drop::Dependents;
-use super::text::rename_column;
+use super::reference::expressions_mut;
+use super::text::{column_names, rename_column};
 use super::tuning::{check_index_tuning, check_table_tuning};
-use crate::catalog::{
-    ColumnPosition, ConstraintKind, Generation, IndexTerm, Name, ObjectId, Relation, RowKey, Table,
-};
+use crate::catalog::{ColumnPosition, ConstraintKind, Name, ObjectId, Relation, RowKey, Table};
 use crate::query::Run;
-use crate::write::{TableRules, Writer, bind_rule, find_table};
+use crate::write::{TableRules, Writer, bind_rule};
 
 /// Function that returns the new value of a column from a row.
 pub(super) type ValueChange<'c> =
@@ -32,6 +31,49 @@ pub(super) fn unknown_column(table: &Table, column: &Name) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_COLUMN, message)
 }
 
+/// Returns the changes of a statement in the order in which PostgreSQL applies them.
+fn order_changes(changes: &[TableChange]) -> Result<Vec<&TableChange>, SqlError> {
+    let mut changes: Vec<_> = changes.iter().collect();
+    changes.sort_by_key(|change| match change {
+        TableChange::DropColumn { .. } | TableChange::DropConstraint { .. } => 0,
+        TableChange::AlterColumn(_, change) => match **change {
+            ColumnChange::Default(None)
+            | ColumnChange::NotNull(false)
+            | ColumnChange::DropIdentity { .. }
+            | ColumnChange::DropExpression { .. } => 0,
+            ColumnChange::Type { .. } => 1,
+            ColumnChange::NotNull(true) => 3,
+            ColumnChange::Default(Some(_)) | ColumnChange::AddIdentity { .. } => 5,
+            ColumnChange::SetIdentity { .. } | ColumnChange::Tuning(_) => 6,
+        },
+        TableChange::AddColumn { .. } => 2,
+        TableChange::AddConstraint(constraint) => match constraint.rule {
+            ConstraintRule::Check(_) | ConstraintRule::ForeignKey(..) => 5,
+            _ => 4,
+        },
+        _ => 6,
+    });
+    // PostgreSQL computes all new values from the old row. Here, each change rewrites the table.
+    let mut changed = BTreeSet::new();
+    for change in &changes {
+        if let TableChange::DropColumn { name, .. } = change {
+            changed.insert(name.to_string());
+        } else if let TableChange::AlterColumn(name, change) = change
+            && let ColumnChange::Type { using, .. } = &**change
+            && (using
+                .iter()
+                .flat_map(column_names)
+                .any(|used| changed.contains(&used))
+                || !changed.insert(name.to_string()))
+        {
+            return Err(SqlError::unsupported(
+                "ALTER COLUMN TYPE that reads a column which the same statement changes",
+            ));
+        }
+    }
+    Ok(changes)
+}
+
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> Result<(), SqlError> {
         let Some((id, relation)) = self.find(&alter.name) else {
@@ -40,26 +82,31 @@ impl Change<'_> {
                 self.notice(format!("relation \"{name}\" does not exist, skipping"));
                 return Ok(());
             }
-            return Err(unknown_relation(&alter.name));
+            return Err(self.missing_relation(&alter.name));
         };
-        if alter.kind != ObjectKind::Table {
+        // `ALTER INDEX` renames any relation, as `ALTER TABLE` does.
+        let is_rename = matches!(
+            (alter.kind, &alter.changes[..]),
+            (ObjectKind::Index, [TableChange::Rename(_)])
+        );
+        if alter.kind != ObjectKind::Table && !is_rename {
             self.resolve(alter.kind, &alter.name)?;
         }
         self.check_owner(id)?;
         self.is_temporary = id.is_temporary();
-        for change in &alter.changes {
+        for change in order_changes(&alter.changes)? {
             match change {
                 TableChange::Rename(name) => self.rename_relation(id, &relation, name)?,
-                TableChange::SetSchema(schema) => self.move_relation(&relation, schema)?,
+                TableChange::SetSchema(schema) if id == relation.id() => {
+                    self.move_relation(&relation, schema)?
+                }
                 TableChange::Owner(owner) if id == relation.id() => {
                     let owner = self.find_role(owner)?;
                     self.change_owner(id, owner)?;
                 }
                 TableChange::Owner(_) => {
                     let message = format!("cannot change owner of index \"{}\"", alter.name.name);
-                    let hint = "Change the ownership of the index's table, instead.";
-                    let error = SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
-                    return Err(error.with_hint(hint));
+                    self.warn(SqlState::WARNING, message);
                 }
                 TableChange::Tuning(option) if id != relation.id() => {
                     check_index_tuning(std::slice::from_ref(option))?
@@ -71,6 +118,13 @@ impl Change<'_> {
                             return Err(SqlError::unsupported("this change of a view"));
                         };
                         let mut view = (**view).clone();
+                        if view.columns.contains(new) {
+                            let message = format!(
+                                "column \"{new}\" of relation \"{}\" already exists",
+                                view.name
+                            );
+                            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+                        }
                         let column = view.columns.iter_mut().find(|column| *column == old);
                         *column.ok_or_else(|| {
                             let message = format!("column \"{old}\" does not exist");
@@ -130,6 +184,16 @@ impl Change<'_> {
             } => self.drop_constraint(&table, name, *is_optional, *is_cascade),
             TableChange::ValidateConstraint(name) => {
                 let constraint = find_constraint(&mut table, name)?;
+                if !matches!(
+                    constraint.kind,
+                    ConstraintKind::Check(_) | ConstraintKind::ForeignKey(_)
+                ) {
+                    let message = format!(
+                        "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
+                        table.name
+                    );
+                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+                }
                 constraint.is_validated = true;
                 let (constraint, is_reference) = (
                     constraint.id,
@@ -152,31 +216,7 @@ impl Change<'_> {
                 self.put_relation(table.into())
             }
             TableChange::RenameColumn(old, new) => self.rename_table_column(table, old, new),
-            TableChange::RenameConstraint(old, new) => {
-                if table
-                    .constraints
-                    .iter()
-                    .any(|constraint| constraint.name == *new)
-                {
-                    let message = format!(
-                        "constraint \"{new}\" for relation \"{}\" already exists",
-                        table.name
-                    );
-                    return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
-                }
-                let constraint = find_constraint(&mut table, old)?;
-                constraint.name = new.clone();
-                let index = match constraint.kind {
-                    ConstraintKind::PrimaryKey { index, .. } => index,
-                    ConstraintKind::Unique { index, .. } => Some(index),
-                    _ => None,
-                };
-                let mut indexes = table.indexes.iter_mut();
-                if let Some(index) = indexes.find(|found| Some(found.id) == index) {
-                    index.name = new.clone();
-                }
-                self.put_relation(table.into())
-            }
+            TableChange::RenameConstraint(old, new) => self.rename_constraint(table, old, new),
             TableChange::Rename(_)
             | TableChange::SetSchema(_)
             | TableChange::Owner(_)
@@ -184,17 +224,30 @@ impl Change<'_> {
         }
     }
 
-    /// Returns the rules of a table as it was. What it refers to is as before the statement.
+    /// Returns the rules by which to read the rows and index entries of a table as it was.
     pub(super) fn old_rules(&self, table: &Arc<Table>) -> Result<Arc<TableRules>, SqlError> {
-        let rules = TableRules::new(Arc::clone(table), self.base_environment())?;
-        Ok(Arc::new(rules))
+        let mut table = (**table).clone();
+        for column in &mut table.columns {
+            column.default = None;
+        }
+        let table = Arc::new(table);
+        // Its foreign keys may refer to keys that the statement has dropped, or to keys that it has added.
+        let rules = TableRules::new(Arc::clone(&table), self.base_environment());
+        Ok(Arc::new(rules.or_else(|_| {
+            TableRules::new(table, &self.environment())
+        })?))
     }
 
-    /// Returns the rules of a table as the change has defined them.
+    /// Returns the rules that the existing rows of a table must fulfil after the change.
     pub(super) fn rules(&self, id: ObjectId) -> Result<Arc<TableRules>, SqlError> {
-        let environment = self.environment();
-        let table = find_table(id, &environment)?;
-        Ok(Arc::new(TableRules::new(table, &environment)?))
+        let mut table = self.table(id)?;
+        table.constraints.retain(|constraint| {
+            constraint.is_validated || !matches!(constraint.kind, ConstraintKind::Check(_))
+        });
+        Ok(Arc::new(TableRules::new(
+            Arc::new(table),
+            &self.environment(),
+        )?))
     }
 
     /// Runs something that reads or writes the rows of a table.
@@ -279,6 +332,7 @@ impl Change<'_> {
             let environment = self.environment();
             let empty = Table::new(table.id, table.schema, table.name.clone());
             let column = &table.columns[index];
+            let default = self.to_statement(&default, &table)?;
             let bound = bind_rule(&default, &empty, Some(column), &environment)?;
             let bound = bound.into_expression();
             if bound.is_volatile() {
@@ -290,18 +344,10 @@ impl Change<'_> {
             }
         }
         let (is_nullable, id) = (table.columns[index].is_nullable, table.id);
-        if has_rows {
-            self.start_sequence(id, position)?;
-        }
+
         self.put_relation(table.into())?;
         if has_rows && needs_rewrite {
-            let rules = self.rules(id)?;
-            self.with_writer(|writer| {
-                writer.rewrite(&old_rules, &rules, &mut |writer, mut row| {
-                    row.push(writer.default_value(&rules, index)?);
-                    Ok(row)
-                })
-            })?;
+            self.fill_column(&old_rules, position)?;
         } else if has_rows && !is_nullable {
             self.validate(id, None)?;
         }
@@ -312,15 +358,38 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Tells the session the first number of a new sequence, from which existing rows get theirs.
-    fn start_sequence(&self, table: ObjectId, column: ColumnPosition) -> Result<(), SqlError> {
-        for relation in self.catalog.relations() {
-            if let Relation::Sequence(sequence) = relation
-                && sequence.owner == Some((table, column))
-            {
-                let session = self.environment().session;
-                session.set_sequence_value(sequence.id, sequence.start, false)?;
-            }
+    /// Computes the values of a new column for all rows.
+    fn fill_column(
+        &mut self,
+        old: &Arc<TableRules>,
+        position: ColumnPosition,
+    ) -> Result<(), SqlError> {
+        let rules = self.rules(old.table.id)?;
+        let column_type = &rules.table.columns[position.to_index()].column_type;
+        // The session does not know a sequence before the end of the statement that creates it.
+        let sequence = self.owned_sequences(old.table.id, Some(position)).pop();
+        let mut last = None;
+        self.with_writer(|writer| {
+            writer.rewrite(old, &rules, &mut |writer, mut row| {
+                row.push(match &sequence {
+                    Some(sequence) => {
+                        let number = *last.insert(sequence.next_value(last)?);
+                        let range = "a sequence has the type of its column";
+                        match column_type {
+                            ColumnType::Int2 => Datum::Int2(number.try_into().expect(range)),
+                            ColumnType::Int4 => Datum::Int4(number.try_into().expect(range)),
+                            _ => Datum::Int8(number),
+                        }
+                    }
+                    None => writer.default_value(&rules, position.to_index())?,
+                });
+                Ok(row)
+            })
+        })?;
+        if let Some((sequence, last)) = sequence.zip(last) {
+            self.environment()
+                .session
+                .set_sequence_value(sequence.id, last, true)?;
         }
         Ok(())
     }
@@ -360,6 +429,10 @@ impl Change<'_> {
             }
             Err(error) => return Err(error),
         };
+        if let ConstraintKind::ForeignKey(key) = &constraint.kind {
+            self.writes
+                .check_idle(&self.table(key.referenced_table)?, "ALTER TABLE")?;
+        }
         table.constraints.retain(|other| other.id != constraint.id);
         let index = match constraint.kind {
             ConstraintKind::PrimaryKey { index: None, .. } => {
@@ -381,6 +454,42 @@ impl Change<'_> {
         // `GROUP BY` may rely on a primary key.
         self.drop_broken_views(&description, &mut dependents)?;
         dependents.finish(&description, is_cascade, self)
+    }
+
+    fn rename_constraint(
+        &mut self,
+        mut table: Table,
+        old: &Name,
+        new: &Name,
+    ) -> Result<(), SqlError> {
+        if let ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } =
+            find_constraint(&mut table, old)?.kind
+        {
+            self.relation_exists(table.schema, new, false)?;
+        }
+        if table
+            .constraints
+            .iter()
+            .any(|constraint| constraint.name == *new)
+        {
+            let message = format!(
+                "constraint \"{new}\" for relation \"{}\" already exists",
+                table.name
+            );
+            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+        }
+        let constraint = find_constraint(&mut table, old)?;
+        constraint.name = new.clone();
+        let index = match constraint.kind {
+            ConstraintKind::PrimaryKey { index, .. } => index,
+            ConstraintKind::Unique { index, .. } => Some(index),
+            _ => None,
+        };
+        let mut indexes = table.indexes.iter_mut();
+        if let Some(index) = indexes.find(|found| Some(found.id) == index) {
+            index.name = new.clone();
+        }
+        self.put_relation(table.into())
     }
 
     fn rename_relation(
@@ -422,24 +531,12 @@ impl Change<'_> {
                 self.put_relation(view.into())?;
             }
             Relation::Sequence(sequence) => {
-                let catalog = self.catalog.clone();
                 let mut sequence = (**sequence).clone();
                 sequence.name = name.clone();
-                self.put_relation(sequence.clone().into())?;
-                for table in self.tables() {
-                    let mut changed = (*table).clone();
-                    for column in &mut changed.columns {
-                        if uses_sequence(column, &table, id, &catalog) {
-                            column.default = Some(self.sequence_default(&sequence, table.schema));
-                        }
-                    }
-                    if changed != *table {
-                        self.put_relation(changed.into())?;
-                    }
-                }
+                self.put_relation(sequence.into())?;
             }
         }
-        Ok(())
+        self.follow_renames()
     }
 
     fn move_relation(&mut self, relation: &Relation, schema: &Name) -> Result<(), SqlError> {
@@ -449,22 +546,20 @@ impl Change<'_> {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         self.check_create(schema)?;
+        if matches!(relation, Relation::Sequence(sequence) if sequence.owner.is_some()) {
+            let message = "cannot move an owned sequence into another schema";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        if schema == relation.schema() {
+            return Ok(());
+        }
         self.relation_exists(schema, relation.name(), false)?;
         match relation {
             Relation::Table(table) => {
                 let mut table = self.table(table.id)?;
                 table.schema = schema;
                 self.put_relation(table.into())?;
-                let relations = self.catalog.relations();
-                let owned = relations.filter_map(|relation| match relation {
-                    Relation::Sequence(sequence) => {
-                        let (owner, _) = sequence.owner?;
-                        (owner == relation.id()).then(|| Arc::clone(sequence))
-                    }
-                    _ => None,
-                });
-                for sequence in owned.collect::<Vec<_>>() {
-                    let mut sequence = (*sequence).clone();
+                for mut sequence in self.owned_sequences(relation.id(), None) {
                     sequence.schema = schema;
                     self.put_relation(sequence.into())?;
                 }
@@ -480,7 +575,7 @@ impl Change<'_> {
                 self.put_relation(sequence.into())?;
             }
         }
-        Ok(())
+        self.follow_renames()
     }
 
     fn rename_table_column(
@@ -494,6 +589,7 @@ impl Change<'_> {
             let message = format!("column \"{old}\" does not exist");
             SqlError::new(SqlState::UNDEFINED_COLUMN, message)
         })?;
+        check_column_name(new)?;
         if table.find_column(new).is_some() {
             let message = format!(
                 "column \"{new}\" of relation \"{}\" already exists",
@@ -502,25 +598,8 @@ impl Change<'_> {
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
         }
         table.columns[position.to_index()].name = new.clone();
-        for column in &mut table.columns {
-            if let Some(Generation::Stored(text)) = &mut column.generation {
-                *text = rename_column(text, old, new)?;
-            }
-        }
-        for index in &mut table.indexes {
-            for column in &mut index.columns {
-                if let IndexTerm::Expression(text, _) = &mut column.term {
-                    *text = rename_column(text, old, new)?;
-                }
-            }
-            if let Some(text) = &mut index.predicate {
-                *text = rename_column(text, old, new)?;
-            }
-        }
-        for constraint in &mut table.constraints {
-            if let ConstraintKind::Check(text) = &mut constraint.kind {
-                *text = rename_column(text, old, new)?;
-            }
+        for text in expressions_mut(&mut table) {
+            *text = rename_column(text, old, new)?;
         }
         self.put_relation(table.into())
     }

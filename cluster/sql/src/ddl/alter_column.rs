@@ -8,11 +8,16 @@ use pyralog_types::{ColumnType, SqlError, SqlState};
 
 use super::alter::unknown_column;
 use super::change::Change;
-use super::column::{check_column_collation, has_subquery};
+use super::column::{
+    check_column_collation, check_identity_type, check_plain_columns, has_subquery,
+};
 use super::constraint::check_reference_types;
+use super::drop::{Dependents, generated_from};
 use super::text::{expression_text, typed_default};
 use super::tuning::check_column_tuning;
-use crate::catalog::{ColumnPosition, ConstraintKind, Generation, Name, ObjectId, Relation, Table};
+use crate::catalog::{
+    Column, ColumnPosition, ConstraintKind, Generation, Name, ObjectId, Relation, Table,
+};
 use crate::query::{AssignmentTarget, bind_expression};
 use crate::sql_type::{SqlType, TypeModifier};
 
@@ -66,9 +71,8 @@ impl Change<'_> {
                 }
                 let default = default.as_ref();
                 let default =
-                    default.map(|default| self.default_of(&table.columns[index], default));
-                let default = default.transpose()?.flatten();
-                table.columns[index].default = self.place_default(default, table.schema)?;
+                    default.map(|default| self.default_of(old, &table.columns[index], default));
+                table.columns[index].default = default.transpose()?.flatten();
             }
             ColumnChange::NotNull(true) => {
                 table.columns[index].is_nullable = false;
@@ -106,16 +110,15 @@ impl Change<'_> {
                 });
             }
             ColumnChange::DropIdentity { is_optional } => {
-                if !matches!(generation, Some(Generation::Identity { .. })) {
+                let Some(Generation::Identity { .. }) = generation else {
                     let message = format!("{described} is not an identity column");
                     if *is_optional {
                         self.notice(format!("{message}, skipping"));
                         return Ok(());
                     }
                     return Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message));
-                }
-                table.columns[index].generation = None;
-                self.drop_owned_sequences(old.id, Some(position))?;
+                };
+                return self.drop_identity(table, position);
             }
             ColumnChange::DropExpression { is_optional } => {
                 if !matches!(generation, Some(Generation::Stored(_))) {
@@ -132,6 +135,39 @@ impl Change<'_> {
         self.put_relation(table.into())
     }
 
+    fn drop_identity(
+        &mut self,
+        mut table: Table,
+        position: ColumnPosition,
+    ) -> Result<(), SqlError> {
+        let Some(Generation::Identity { sequence, .. }) =
+            table.columns[position.to_index()].generation.take()
+        else {
+            return Ok(());
+        };
+        self.put_relation(table.into())?;
+        let (description, mut dependents) = (self.describe_object(sequence), Dependents::default());
+        self.drop_relation(sequence, &mut dependents)?;
+        dependents.finish(&description, false, self)
+    }
+
+    /// Checks the new type of a generated or identity column, and gives it to the sequence.
+    fn retype_generation(&mut self, column: &Column, has_using: bool) -> Result<(), SqlError> {
+        if has_using && matches!(column.generation, Some(Generation::Stored(_))) {
+            let message = "cannot specify USING when altering type of generated column";
+            return Err(SqlError::new(SqlState::COLUMN_DEFINITION, message));
+        }
+        if let Some(Generation::Identity { sequence, .. }) = column.generation
+            && let Some(Relation::Sequence(sequence)) = self.catalog.relation(sequence)
+        {
+            check_identity_type(&column.column_type)?;
+            let mut sequence = (**sequence).clone();
+            sequence.set_type(column.column_type.clone());
+            self.change_sequence(&mut sequence, &SequenceOptions::default())?;
+        }
+        Ok(())
+    }
+
     fn add_identity(
         &mut self,
         table: &mut Table,
@@ -142,13 +178,14 @@ impl Change<'_> {
         let column = table.columns[position.to_index()].clone();
         let name = &column.name;
         let described = format!("column \"{name}\" of relation \"{}\"", table.name);
+        check_identity_type(&column.column_type)?;
         let problem = if column.is_nullable {
             Some(format!(
                 "{described} must be declared NOT NULL before identity can be added"
             ))
         } else if matches!(column.generation, Some(Generation::Identity { .. })) {
             Some(format!("{described} is already an identity column"))
-        } else if column.default.is_some() {
+        } else if column.default.is_some() || column.generation.is_some() {
             Some(format!("{described} already has a default value"))
         } else {
             None
@@ -174,9 +211,10 @@ impl Change<'_> {
         let new_sql_type = SqlType::from(&new_type);
         let old_type = std::mem::replace(&mut table.columns[index].column_type, new_type.clone());
         self.check_type_users(old, position)?;
+        self.retype_generation(&table.columns[index], using.is_some())?;
         if let Some(default) = typed_default(&old.columns[index], &self.catalog) {
-            let default = parse_expression(&default)?;
-            let converted = self.default_of(&table.columns[index], &default);
+            let default = parse_expression(&self.to_statement(&default, old)?)?;
+            let converted = self.default_of(old, &table.columns[index], &default);
             let converted = converted.map_err(|_| {
                 let message = format!(
                     "default for column \"{name}\" cannot be cast automatically to type {new_sql_type}"
@@ -197,6 +235,7 @@ impl Change<'_> {
             modifier: TypeModifier::of(&new_type),
         };
         let value = parse_expression(&text)?;
+        check_plain_columns(&value, old)?;
         let value = bind_expression(&value, &columns, Some(&target), &self.environment());
         let value = value.map_err(|error| {
             if error.state() != SqlState::DATATYPE_MISMATCH {
@@ -228,6 +267,7 @@ impl Change<'_> {
             // All rows get a value of their own.
             table.columns[index].missing = missing;
         }
+        self.retype_indexes(&mut table)?;
         let referrers = self.check_references(&table, position)?;
         self.put_relation(table.into())?;
         self.check_expressions(old)?;
@@ -242,7 +282,13 @@ impl Change<'_> {
                 // Its index entries contain the values in the type of the column.
                 self.reindex(&table)?;
             }
-            self.validate(table.id, Some(constraint))?;
+            if table
+                .constraints
+                .iter()
+                .any(|own| own.id == constraint && own.is_validated)
+            {
+                self.validate(table.id, Some(constraint))?;
+            }
         }
         Ok(())
     }
@@ -288,8 +334,17 @@ impl Change<'_> {
         Ok(referrers)
     }
 
-    /// Checks that no view uses the column.
+    /// Checks that no view or generated column uses the column.
     fn check_type_users(&self, table: &Table, position: ColumnPosition) -> Result<(), SqlError> {
+        let name = &table.columns[position.to_index()].name;
+        if let Some((_, generated)) = generated_from(table, name).next() {
+            let message = "cannot alter type of a column used by a generated column";
+            let detail = format!(
+                "Column \"{name}\" is used by generated column \"{}\".",
+                generated.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+        }
         let mut without = self.catalog.clone();
         let mut changed = table.clone();
         changed.columns[position.to_index()].is_dropped = true;
@@ -313,6 +368,7 @@ impl Change<'_> {
 
     /// Checks that the expressions of a table are valid with its new types.
     fn check_expressions(&self, table: &Table) -> Result<(), SqlError> {
-        self.rules(table.id).map(|_| ())
+        crate::write::TableRules::new(Arc::new(self.table(table.id)?), &self.environment())
+            .map(|_| ())
     }
 }

@@ -12,13 +12,22 @@ use super::create::label_error;
 use super::text::quoted_text;
 use crate::catalog::{ObjectName, Table, UserType};
 use crate::expression::Expression;
-use crate::write::bind_rule;
+use crate::query::prepare_view;
+use crate::write::{TableRules, bind_rule};
 
 /// Distance between new labels at the end.
 const POSITION_STEP: u32 = 1 << 16;
 
 fn new_text(label: &str) -> Result<Text, SqlError> {
     Text::new(label).map_err(|_| pyralog_types::InputError::Nul.into())
+}
+
+/// Explains the error of a stored text whose label was renamed.
+fn label_in_use(error: SqlError) -> SqlError {
+    if error.state() != SqlState::INVALID_TEXT {
+        return error;
+    }
+    SqlError::unsupported("RENAME VALUE of a label that a view, index or constraint contains")
 }
 
 fn unknown_label(label: &str) -> SqlError {
@@ -126,20 +135,38 @@ impl Change<'_> {
                 let label = label.ok_or_else(|| unknown_label(old))?;
                 *label = EnumLabel::new(new_text(new)?, label.position());
                 self.replace_labels(&user_type, labels, true)
+                    .map_err(label_in_use)?;
+                self.check_label_users().map_err(label_in_use)
             }
             AlterType::Rename(name, new) => {
                 let mut user_type = self.enum_type(name)?;
                 user_type.name = new.clone();
                 let labels = user_type.definition.labels().to_vec();
-                self.replace_labels(&user_type, labels, false)
+                self.replace_labels(&user_type, labels, false)?;
+                self.follow_renames()
             }
             AlterType::SetSchema(name, schema) => {
                 let mut user_type = self.enum_type(name)?;
                 user_type.schema = self.find_schema(schema)?.id;
                 self.check_create(user_type.schema)?;
-                self.put_type(user_type)
+                if user_type.schema.is_temporary() {
+                    return Err(SqlError::unsupported("a temporary type"));
+                }
+                self.put_type(user_type)?;
+                self.follow_renames()
             }
         }
+    }
+
+    /// Checks that no stored text contains a label that was renamed.
+    fn check_label_users(&self) -> Result<(), SqlError> {
+        let environment = self.environment();
+        for table in self.tables() {
+            TableRules::new(table, &environment)?;
+        }
+        self.broken_views()
+            .iter()
+            .try_for_each(|view| prepare_view(view, &environment).map(|_| ()))
     }
 
     /// Replaces the labels of a type, or its name, in all tables. Rows contain the texts of labels,
@@ -152,7 +179,10 @@ impl Change<'_> {
     ) -> Result<(), SqlError> {
         let old = Arc::clone(&user_type.definition);
         let new = EnumType::from_labels(user_type.name.as_text().clone(), labels);
-        let new = Arc::new(new.map_err(|error| label_error(&error))?);
+        let new = Arc::new(
+            new.map_err(|error| label_error(&error))?
+                .with_id(user_type.id.get()),
+        );
         self.put_type(UserType {
             definition: Arc::clone(&new),
             ..user_type.clone()
@@ -164,7 +194,8 @@ impl Change<'_> {
                 if let Some(column_type) = replace_type(&column.column_type, &old, &new) {
                     column.column_type = column_type;
                     column.missing = relabel(&column.missing, &new)?;
-                    if let Some(default) = &column.default {
+                    if let Some(default) = column.default.as_ref().filter(|_| is_renamed) {
+                        let default = &self.to_statement(default, &table)?;
                         let old_column = &table.columns[index];
                         let empty = Table::new(table.id, table.schema, table.name.clone());
                         let environment = self.base_environment();

@@ -155,6 +155,14 @@ impl<'a> Change<'a> {
                 }
             }
         }
+        if self
+            .catalog
+            .type_in(relation.schema(), relation.name())
+            .is_some()
+            && !matches!(relation, Relation::Sequence(_))
+        {
+            return Err(CatalogError::DuplicateType(relation.name().clone()).into());
+        }
         let is_new = self.catalog.relation(relation.id()).is_none();
         let views = self.adapted_views(&relation)?;
         self.catalog.put_relation(relation.clone())?;
@@ -229,6 +237,13 @@ impl<'a> Change<'a> {
     }
 
     pub(super) fn put_type(&mut self, user_type: UserType) -> Result<(), SqlError> {
+        // Each table and view has a row type with its name.
+        if let Some(relation @ (Relation::Table(_) | Relation::View(_))) =
+            self.catalog.relation_in(user_type.schema, &user_type.name)
+            && *relation.name() == user_type.name
+        {
+            return Err(CatalogError::DuplicateType(user_type.name).into());
+        }
         let id = RowId::new(RowKind::Type, user_type.id);
         let stored = StoredDefinition::of_type(&user_type);
         let (own, is_new) = (user_type.id, self.catalog.user_type(user_type.id).is_none());
@@ -356,6 +371,11 @@ impl<'a> Change<'a> {
 
     pub(super) fn find_schema(&self, name: &Name) -> Result<&SqlSchema, SqlError> {
         self.catalog.find_schema(name).ok_or_else(|| {
+            if matches!(&**name, "pg_catalog" | "information_schema" | "pg_toast") {
+                return SqlError::unsupported(format!(
+                    "the system schema \"{name}\" in this statement"
+                ));
+            }
             let message = format!("schema \"{name}\" does not exist");
             SqlError::new(SqlState::UNDEFINED_SCHEMA, message)
         })
@@ -366,6 +386,39 @@ impl<'a> Change<'a> {
         let path = self.base.search_path;
         let id = self.catalog.find_relation_id(name, path)?;
         Some((id, self.catalog.relation(id)?.clone()))
+    }
+
+    /// Finds a table, view, sequence or index, which must exist.
+    pub(super) fn require(&self, name: &ObjectName) -> Result<(ObjectId, Relation), SqlError> {
+        self.find(name).ok_or_else(|| self.missing_relation(name))
+    }
+
+    /// Returns the error for a name that no relation of a user has.
+    pub(super) fn missing_relation(&self, name: &ObjectName) -> SqlError {
+        if self.is_system_relation(name) {
+            return SqlError::unsupported(format!(
+                "the system catalog \"{}\" in this statement",
+                name.name
+            ));
+        }
+        let schema = crate::builtin::check_schema(name.schema.as_deref(), &self.catalog);
+        schema.err().unwrap_or_else(|| unknown_relation(name))
+    }
+
+    pub(super) fn is_system_relation(&self, name: &ObjectName) -> bool {
+        let schema = name.schema.as_deref().unwrap_or("pg_catalog");
+        self.base_environment()
+            .system
+            .relation(schema, &name.name)
+            .is_some()
+    }
+
+    /// Returns the catalogue with a table under construction, whose names are taken too.
+    pub(super) fn catalog_with(&self, table: &Table) -> Catalog {
+        let mut catalog = self.catalog.clone();
+        // The statement reports a duplicate name when it stores the table.
+        let _ = catalog.put_relation(table.clone().into());
+        catalog
     }
 
     /// Returns a copy of a table of the catalogue.

@@ -7,7 +7,7 @@ use pyralog_types::{ColumnType, SqlError, SqlState};
 
 use super::change::Change;
 use super::name::relation_name;
-use super::text::{default_text, expression_text};
+use super::text::{column_names, default_text, expression_text};
 use super::tuning::check_column_tuning;
 use crate::catalog::{Column, ColumnPosition, Generation, Name, ObjectName, Table};
 use crate::expression::{Expression, check_collation};
@@ -20,6 +20,25 @@ use crate::write::bind_rule;
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"];
 /// Maximum number of columns, as in PostgreSQL.
 const COLUMN_COUNT_MAX: usize = 1_600;
+
+pub(super) fn check_column_name(name: &Name) -> Result<(), SqlError> {
+    if SYSTEM_COLUMNS.contains(&&**name) {
+        let message = format!("column name \"{name}\" conflicts with a system column name");
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+    }
+    Ok(())
+}
+
+/// Returns the position of a new column.
+pub(super) fn next_position(table: &Table, name: &Name) -> Result<ColumnPosition, SqlError> {
+    check_column_name(name)?;
+    if table.columns.len() >= COLUMN_COUNT_MAX {
+        let message = format!("tables can have at most {COLUMN_COUNT_MAX} columns");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    let position = u16::try_from(table.columns.len()).expect("there are at most 1,600");
+    Ok(ColumnPosition::new(position))
+}
 
 /// Returns the type of a serial column.
 fn serial_type(data_type: &TypeName) -> Option<ColumnType> {
@@ -50,16 +69,7 @@ impl Change<'_> {
         syntax: &ColumnSyntax,
     ) -> Result<ColumnPosition, SqlError> {
         let name = &syntax.name;
-        if SYSTEM_COLUMNS.contains(&&**name) {
-            let message = format!("column name \"{name}\" conflicts with a system column name");
-            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
-        }
-        if table.columns.len() >= COLUMN_COUNT_MAX {
-            let message = format!("tables can have at most {COLUMN_COUNT_MAX} columns");
-            return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
-        }
-        let position = u16::try_from(table.columns.len()).expect("there are at most 1,600");
-        let position = ColumnPosition::new(position);
+        let position = next_position(table, name)?;
         let serial = serial_type(&syntax.data_type);
         let column_type = match &serial {
             Some(column_type) => column_type.clone(),
@@ -100,6 +110,9 @@ impl Change<'_> {
             column.default = Some(format!("nextval('{literal}'::regclass)"));
         }
         if let Some(default) = &syntax.default {
+            column.default = self.default_of(table, &column, default)?;
+        }
+        if syntax.default.is_some() || column.default.is_some() {
             match &syntax.generation {
                 Some(GenerationSyntax::Stored(_)) => {
                     return Err(twice("both default and generation expression"));
@@ -109,8 +122,6 @@ impl Change<'_> {
                 }
                 None => {}
             }
-            column.default =
-                self.place_default(self.default_of(&column, default)?, table.schema)?;
         }
         if let Some(GenerationSyntax::Identity { is_always, options }) = &syntax.generation {
             column.is_nullable = false;
@@ -134,14 +145,16 @@ impl Change<'_> {
         options: &SequenceOptions,
     ) -> Result<Generation, SqlError> {
         let column_type = column.column_type.clone();
-        if !matches!(
-            column_type,
-            ColumnType::Int2 | ColumnType::Int4 | ColumnType::Int8
-        ) {
-            let message = "identity column type must be smallint, integer, or bigint";
-            return Err(SqlError::parameter(message));
-        }
+        check_identity_type(&column_type)?;
         let name = match &options.name {
+            Some(ObjectName {
+                schema: Some(schema),
+                ..
+            }) if self.find_schema(schema)?.id != table.schema => {
+                return Err(SqlError::unsupported(
+                    "an identity sequence in another schema",
+                ));
+            }
             Some(name) => name.name.clone(),
             None => relation_name(
                 &self.catalog,
@@ -160,12 +173,18 @@ impl Change<'_> {
         })
     }
 
-    /// Checks a default, and returns its text.
+    /// Checks a default, and returns the text that the table stores.
     pub(super) fn default_of(
         &self,
+        table: &Table,
         column: &Column,
         default: &Expr,
     ) -> Result<Option<String>, SqlError> {
+        let text = self.check_default(column, default)?;
+        text.map(|text| self.to_stored(&text, table)).transpose()
+    }
+
+    fn check_default(&self, column: &Column, default: &Expr) -> Result<Option<String>, SqlError> {
         let empty = Table::new(
             crate::catalog::ObjectId::new(0),
             crate::catalog::ObjectId::PUBLIC_SCHEMA,
@@ -179,7 +198,7 @@ impl Change<'_> {
         );
         let bound = bound.map(BoundExpression::into_expression);
         let bound = bound.map_err(|error| match error.state() {
-            SqlState::UNDEFINED_COLUMN => {
+            _ if !column_names(default).is_empty() => {
                 let message = "cannot use column reference in DEFAULT expression";
                 SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at_expression(default)
             }
@@ -216,6 +235,7 @@ impl Change<'_> {
         position: ColumnPosition,
         value: &Expr,
     ) -> Result<(), SqlError> {
+        check_plain_columns(value, table)?;
         let text = expression_text(value, &table.name);
         let column = &table.columns[position.to_index()];
         let bound = bind_rule(&text, table, Some(column), &self.environment());
@@ -245,6 +265,7 @@ impl Change<'_> {
             }
         });
         result?;
+        let text = self.to_stored(&text, table)?;
         table.columns[position.to_index()].generation = Some(Generation::Stored(text));
         Ok(())
     }
@@ -268,4 +289,29 @@ pub(super) fn check_column_collation(
             format!("collations are not supported by type {other}"),
         )),
     }
+}
+
+pub(super) fn check_identity_type(column_type: &ColumnType) -> Result<(), SqlError> {
+    if !matches!(
+        column_type,
+        ColumnType::Int2 | ColumnType::Int4 | ColumnType::Int8
+    ) {
+        let message = "identity column type must be smallint, integer, or bigint";
+        return Err(SqlError::parameter(message));
+    }
+    Ok(())
+}
+
+/// Refuses an expression of a table that refers to a system column or to the whole row.
+pub(super) fn check_plain_columns(expr: &Expr, table: &Table) -> Result<(), SqlError> {
+    let is_special = |name: &String| {
+        SYSTEM_COLUMNS.contains(&name.as_str())
+            || **name == *table.name && table.find_column(name).is_none()
+    };
+    if column_names(expr).iter().any(is_special) {
+        return Err(SqlError::unsupported(
+            "a system column or whole row in an expression of a table",
+        ));
+    }
+    Ok(())
 }

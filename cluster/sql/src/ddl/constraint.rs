@@ -1,34 +1,34 @@
-//! Constraints and indexes of tables.
+//! Constraints of tables.
 
-use pyralog_parser::ast::{
-    ConstraintRule, ConstraintSyntax, CreateIndex, ExprKind, IndexColumnSyntax, ReferenceSyntax,
-};
+use pyralog_parser::ast::{ConstraintRule, ConstraintSyntax, ReferenceSyntax};
 use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnOrder, SqlError, SqlState};
 
-use super::change::{Change, unknown_relation};
-use super::column::{check_column_collation, has_subquery};
-use super::name::{constraint_name, index_column_names, relation_name};
+use super::change::Change;
+use super::column::{check_plain_columns, has_subquery};
+use super::describe::index_column_names;
+use super::index::{NewIndex, check_key, included_columns, plain_columns};
+use super::name::{constraint_name, relation_name};
 use super::text::{column_names, expression_text};
-use super::tuning::{check_index_method, check_index_tuning, check_operator_class};
+use super::tuning::check_index_tuning;
 use crate::catalog::{
-    ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Index, IndexColumn,
-    IndexTerm, Name, ObjectId, Privileges, Relation, RowKey, Table,
+    ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation, IndexTerm, Name,
+    ObjectId, Privileges, Relation, RowKey, Table,
 };
 use crate::position::Locate as _;
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
 use crate::sql_type::SqlType;
 use crate::write::find_parent_key;
 
-/// Properties of a new index.
-pub(super) struct NewIndex {
-    pub(super) name: Name,
-    pub(super) is_unique: bool,
-    pub(super) has_distinct_nulls: bool,
-}
-
-fn definition(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::TABLE_DEFINITION, message)
+pub(super) fn check_no_primary_key(table: &Table) -> Result<(), SqlError> {
+    if table.primary_key().is_some() {
+        let message = format!(
+            "multiple primary keys for table \"{}\" are not allowed",
+            table.name
+        );
+        return Err(SqlError::new(SqlState::TABLE_DEFINITION, message));
+    }
+    Ok(())
 }
 
 impl Change<'_> {
@@ -37,6 +37,7 @@ impl Change<'_> {
         let columns = table.columns.iter().map(AssignmentTarget::from);
         let columns: Vec<_> = columns.collect();
         let expr = parse_expression(text)?;
+        check_plain_columns(&expr, table)?;
         bind_expression(&expr, &columns, None, &self.environment())
     }
 
@@ -50,6 +51,12 @@ impl Change<'_> {
     ) -> Result<ObjectId, SqlError> {
         let own = table.name.to_string();
         if let Some(name) = &syntax.name {
+            if matches!(
+                syntax.rule,
+                ConstraintRule::PrimaryKey(_) | ConstraintRule::Unique { .. }
+            ) {
+                self.index_name(table, syntax, &[], "")?;
+            }
             let mut constraints = table.constraints.iter();
             if constraints.any(|constraint| constraint.name == *name) {
                 let is_new = self.catalog.table(table.id).is_none();
@@ -62,31 +69,45 @@ impl Change<'_> {
             }
         }
         check_index_tuning(&syntax.tuning)?;
-        key_columns(table, &syntax.included, "INCLUDE")?;
+        let included = included_columns(table, &syntax.included)?;
         let id = self.allocate_id()?;
         let (name, kind) = match &syntax.rule {
             ConstraintRule::PrimaryKey(columns) => {
                 let columns = key_columns(table, columns, "primary key")?;
                 let name = self.index_name(table, syntax, &[], "pkey")?;
-                self.primary_key(table, columns, &name, syntax.deferral, has_rows)?
+                // Rows keep their keys, and a deferred check needs rows with the same values.
+                let needs_index =
+                    has_rows || syntax.deferral != Deferral::NotDeferrable || !included.is_empty();
+                let index = needs_index.then(|| NewIndex {
+                    name: name.clone(),
+                    is_unique: true,
+                    has_distinct_nulls: true,
+                    included,
+                });
+                (name, self.primary_key(table, columns, index)?)
             }
             ConstraintRule::Unique {
                 columns,
                 has_distinct_nulls,
             } => {
                 let columns = key_columns(table, columns, "unique")?;
-                let names = names_of(table, &columns);
+                let names =
+                    index_column_names(table, &plain_columns(&[&columns[..], &included].concat()));
                 let names: Vec<_> = names.iter().map(String::as_str).collect();
                 let new = NewIndex {
                     name: self.index_name(table, syntax, &names, "key")?,
                     is_unique: true,
                     has_distinct_nulls: *has_distinct_nulls,
+                    included,
                 };
                 let name = new.name.clone();
                 let index = self.push_index(table, new, plain_columns(&columns), None)?;
                 (name, ConstraintKind::Unique { columns, index })
             }
             ConstraintRule::UsingIndex { index, is_primary } => {
+                if syntax.name.as_ref().is_some_and(|name| name != index) {
+                    self.index_name(table, syntax, &[], "")?;
+                }
                 constraint_using_index(table, syntax, index, *is_primary)?
             }
             ConstraintRule::Check(condition) => {
@@ -112,7 +133,7 @@ impl Change<'_> {
                     Vec::new()
                 };
                 let name = self.free_name(table, syntax, &columns, "check");
-                (name, ConstraintKind::Check(text))
+                (name, ConstraintKind::Check(self.to_stored(&text, table)?))
             }
             ConstraintRule::ForeignKey(columns, reference) => {
                 let columns = reference_columns(table, columns)?;
@@ -144,9 +165,8 @@ impl Change<'_> {
         if let Some(name) = &syntax.name {
             return name.clone();
         }
-        // The table may have constraints that the catalogue does not know yet.
-        let mut catalog = self.catalog.clone();
-        let _ = catalog.put_relation(table.clone().into());
+
+        let catalog = self.catalog_with(table);
         constraint_name(&catalog, table.schema, &table.name, columns, label)
     }
 
@@ -158,8 +178,7 @@ impl Change<'_> {
         columns: &[&str],
         label: &str,
     ) -> Result<Name, SqlError> {
-        let mut catalog = self.catalog.clone();
-        let _ = catalog.put_relation(table.clone().into());
+        let catalog = self.catalog_with(table);
         let Some(name) = &syntax.name else {
             let name = relation_name(&catalog, table.schema, &table.name, columns, label);
             return Ok(name);
@@ -175,53 +194,20 @@ impl Change<'_> {
         &mut self,
         table: &mut Table,
         columns: Vec<ColumnPosition>,
-        name: &Name,
-        deferral: Deferral,
-        has_rows: bool,
-    ) -> Result<(Name, ConstraintKind), SqlError> {
-        if table.primary_key().is_some() {
-            let own = &table.name;
-            let message = format!("multiple primary keys for table \"{own}\" are not allowed");
-            return Err(definition(message));
-        }
+        index: Option<NewIndex>,
+    ) -> Result<ConstraintKind, SqlError> {
+        check_no_primary_key(table)?;
         for column in &columns {
             table.columns[column.to_index()].is_nullable = false;
         }
-        // Rows keep their keys, and a deferred check needs rows with the same values.
-        let index = if has_rows || deferral != Deferral::NotDeferrable {
-            let new = NewIndex {
-                name: name.clone(),
-                is_unique: true,
-                has_distinct_nulls: true,
-            };
+        let index = if let Some(new) = index {
             Some(self.push_index(table, new, plain_columns(&columns), None)?)
         } else {
+            check_key(table, &plain_columns(&columns), &[])?;
             table.key = RowKey::Columns(columns.clone());
             None
         };
-        Ok((name.clone(), ConstraintKind::PrimaryKey { columns, index }))
-    }
-
-    /// Adds an index to a table, and returns its id.
-    pub(super) fn push_index(
-        &mut self,
-        table: &mut Table,
-        new: NewIndex,
-        columns: Vec<IndexColumn>,
-        predicate: Option<String>,
-    ) -> Result<ObjectId, SqlError> {
-        let id = self.allocate_id()?;
-        table.indexes.push(Index {
-            id,
-            name: new.name,
-            // Ids are never given out again, so the entries of a dropped index harm nobody.
-            number: id.get(),
-            columns,
-            is_unique: new.is_unique,
-            has_distinct_nulls: new.has_distinct_nulls,
-            predicate,
-        });
-        Ok(id)
+        Ok(ConstraintKind::PrimaryKey { columns, index })
     }
 
     fn foreign_key(
@@ -231,36 +217,26 @@ impl Change<'_> {
         reference: &ReferenceSyntax,
         name: &Name,
     ) -> Result<ForeignKey, SqlError> {
-        let environment = self.environment();
-        let is_own = reference.table.name == table.name
-            && match &reference.table.schema {
-                Some(schema) => {
-                    let schema = self.catalog.find_schema(schema);
-                    schema.is_some_and(|schema| schema.id == table.schema)
-                }
-                None => !environment.search_path.schemas().iter().any(|schema| {
-                    let schema = self.catalog.find_schema(schema);
-                    let schema = schema.filter(|schema| schema.id != table.schema);
-                    let found = schema.and_then(|schema| {
-                        self.catalog.relation_in(schema.id, &reference.table.name)
-                    });
-                    found.is_some()
-                }),
-            };
+        let path = self.base_environment().search_path;
+        let is_own = self
+            .catalog_with(table)
+            .find_relation_id(&reference.table, path)
+            == Some(table.id);
         let parent = if is_own {
             table.clone()
         } else {
-            let found = self.find(&reference.table);
-            match found.ok_or_else(|| unknown_relation(&reference.table))?.1 {
-                Relation::Table(parent) => {
+            match self.require(&reference.table)?.1 {
+                Relation::Table(parent) if parent.name == reference.table.name => {
                     let needed = Privileges::REFERENCES;
                     self.catalog
                         .check_privileges(self.role(), parent.id, needed)?;
                     (*parent).clone()
                 }
-                other => {
-                    let message =
-                        format!("referenced relation \"{}\" is not a table", other.name());
+                _ => {
+                    let message = format!(
+                        "referenced relation \"{}\" is not a table",
+                        reference.table.name
+                    );
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
             }
@@ -286,6 +262,7 @@ impl Change<'_> {
         } else {
             reference_columns(&parent, &reference.columns)?
         };
+        check_actions(table, &columns, reference)?;
         if columns.len() != referenced.len() {
             let message = "number of referencing and referenced columns for foreign key disagree";
             return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
@@ -324,94 +301,6 @@ impl Change<'_> {
             is_full_match: reference.is_full_match,
         })
     }
-
-    fn index_column(
-        &self,
-        table: &Table,
-        column: &IndexColumnSyntax,
-    ) -> Result<IndexColumn, SqlError> {
-        let text = expression_text(&column.value, &table.name);
-        let term = if let ExprKind::Column(parts) = &parse_expression(&text)?.kind
-            && let [name] = &parts[..]
-        {
-            let found = table.find_column(name).map(|(position, _)| position);
-            IndexTerm::Column(found.ok_or_else(|| {
-                let message = format!("column \"{name}\" does not exist");
-                SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-            })?)
-        } else {
-            let bound = self.bind_over(table, &text);
-            let bound = bound.map_err(|error| error.at_expression(&column.value))?;
-            let sql_type = bound.sql_type().clone();
-            let column_type = sql_type.to_column_type();
-            let column_type = column_type.ok_or_else(|| {
-                SqlError::unsupported(format!("an index on values of the type {sql_type}"))
-            })?;
-            check_immutable(bound, "index expression")?;
-            IndexTerm::Expression(text, column_type)
-        };
-        let column_type = match &term {
-            IndexTerm::Column(position) => &table.columns[position.to_index()].column_type,
-            IndexTerm::Expression(_, column_type) => column_type,
-        };
-        check_column_collation(column.collation.as_ref(), column_type)?;
-        if let Some(class) = &column.operator_class {
-            check_operator_class(class, column_type)?;
-        }
-        let is_descending = column.is_descending.unwrap_or(false);
-        let order = ColumnOrder {
-            is_descending,
-            has_nulls_first: column.has_nulls_first.unwrap_or(is_descending),
-        };
-        Ok(IndexColumn { term, order })
-    }
-
-    /// Adds the index of `CREATE INDEX` to a table.
-    pub(super) fn add_index(
-        &mut self,
-        table: &mut Table,
-        syntax: &CreateIndex,
-    ) -> Result<ObjectId, SqlError> {
-        check_index_method(syntax)?;
-        check_index_tuning(&syntax.tuning)?;
-        key_columns(table, &syntax.included, "INCLUDE")?;
-        let columns = syntax
-            .columns
-            .iter()
-            .map(|column| self.index_column(table, column));
-        let columns = columns.collect::<Result<Vec<_>, _>>()?;
-        let predicate = match &syntax.predicate {
-            None => None,
-            Some(predicate) => {
-                let text = expression_text(predicate, &table.name);
-                let bound = self.bind_over(table, &text);
-                let bound = bound.map_err(|error| error.at_expression(predicate))?;
-                if *bound.sql_type() != SqlType::Bool {
-                    let message = format!(
-                        "argument of WHERE must be type boolean, not type {}",
-                        bound.sql_type()
-                    );
-                    return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-                }
-                check_immutable(bound, "index predicate")?;
-                Some(text)
-            }
-        };
-        let name = if let Some(name) = &syntax.name {
-            name.clone()
-        } else {
-            let values: Vec<_> = syntax.columns.iter().map(|column| &column.value).collect();
-            let names = index_column_names(&values);
-            let names: Vec<_> = names.iter().map(String::as_str).collect();
-            relation_name(&self.catalog, table.schema, &table.name, &names, "idx")
-        };
-        let new = NewIndex {
-            name,
-            is_unique: syntax.is_unique,
-            has_distinct_nulls: syntax.has_distinct_nulls,
-        };
-        self.push_index(table, new, columns, predicate)
-    }
 }
 
 fn key_columns(table: &Table, names: &[Name], kind: &str) -> Result<Vec<ColumnPosition>, SqlError> {
@@ -438,6 +327,16 @@ fn constraint_using_index(
     is_primary: bool,
 ) -> Result<(Name, ConstraintKind), SqlError> {
     let position = table.indexes.iter().position(|index| index.name == *name);
+    if table.row_key_name() == Some(name)
+        || position.is_some_and(|position| {
+            table
+                .constraint_of_index(table.indexes[position].id)
+                .is_some()
+        })
+    {
+        let message = format!("index \"{name}\" is already associated with a constraint");
+        return Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message));
+    }
     let position = position.ok_or_else(|| {
         let message = format!("index \"{name}\" does not exist");
         SqlError::new(SqlState::UNDEFINED_OBJECT, message)
@@ -453,22 +352,56 @@ fn constraint_using_index(
         let message = format!("\"{name}\" is not a unique index over columns");
         SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
     })?;
+    if let Some(column) = index
+        .columns
+        .iter()
+        .position(|column| column.order != ColumnOrder::ASCENDING)
+    {
+        let message = format!(
+            "index \"{name}\" column number {} does not have default sorting behavior",
+            column + 1
+        );
+        let detail = "Cannot create a primary key or unique constraint using such an index.";
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_detail(detail));
+    }
     let id = index.id;
     let name = syntax.name.clone().unwrap_or_else(|| name.clone());
     table.indexes[position].name = name.clone();
     if !is_primary {
         return Ok((name, ConstraintKind::Unique { columns, index: id }));
     }
-    if table.primary_key().is_some() {
-        let own = &table.name;
-        let message = format!("multiple primary keys for table \"{own}\" are not allowed");
-        return Err(definition(message));
-    }
+    check_no_primary_key(table)?;
     for column in &columns {
         table.columns[column.to_index()].is_nullable = false;
     }
     let index = Some(id);
     Ok((name, ConstraintKind::PrimaryKey { columns, index }))
+}
+
+/// Checks that the actions of a foreign key write no generated column.
+fn check_actions(
+    table: &Table,
+    columns: &[ColumnPosition],
+    reference: &ReferenceSyntax,
+) -> Result<(), SqlError> {
+    use crate::catalog::ReferentialAction::{Cascade, SetDefault, SetNull};
+    let event = match (reference.on_update, reference.on_delete) {
+        (Cascade | SetNull | SetDefault, _) => "UPDATE",
+        (_, SetNull | SetDefault) => "DELETE",
+        _ => return Ok(()),
+    };
+    if columns.iter().any(|column| {
+        matches!(
+            table.columns[column.to_index()].generation,
+            Some(Generation::Stored(_))
+        )
+    }) {
+        let message = format!(
+            "invalid ON {event} action for foreign key constraint containing generated column"
+        );
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+    }
+    Ok(())
 }
 
 fn reference_columns(table: &Table, names: &[Name]) -> Result<Vec<ColumnPosition>, SqlError> {
@@ -481,19 +414,6 @@ fn reference_columns(table: &Table, names: &[Name]) -> Result<Vec<ColumnPosition
         })
     });
     columns.collect()
-}
-
-fn check_immutable(bound: BoundExpression, place: &str) -> Result<(), SqlError> {
-    let bound = bound.into_expression();
-    if has_subquery(&bound) {
-        let message = format!("cannot use subquery in {place}");
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-    }
-    if bound.is_immutable() {
-        return Ok(());
-    }
-    let message = format!("functions in {place} must be marked IMMUTABLE");
-    Err(SqlError::new(SqlState::OBJECT_DEFINITION, message))
 }
 
 /// Checks that columns can refer to others.
@@ -523,14 +443,6 @@ pub(super) fn check_reference_types(
         }
     }
     Ok(())
-}
-
-fn plain_columns(columns: &[ColumnPosition]) -> Vec<IndexColumn> {
-    let columns = columns.iter().map(|column| IndexColumn {
-        term: IndexTerm::Column(*column),
-        order: ColumnOrder::ASCENDING,
-    });
-    columns.collect()
 }
 
 fn names_of(table: &Table, columns: &[ColumnPosition]) -> Vec<String> {

@@ -4,19 +4,17 @@ use std::sync::Arc;
 
 use pyralog_parser::ast::{
     ConstraintRule, ConstraintSyntax, CreateIndex, CreateTable, CreateTableAs, CreateView,
-    GenerationSyntax, LikeClause, LikePart, RoleSpec, SequenceOptions, TableItem,
+    GenerationSyntax, RoleSpec, TableItem,
 };
-use pyralog_parser::parse_expression;
 use pyralog_types::{EnumError, EnumType, SqlError, SqlState, Text};
 
-use super::change::{Change, unknown_relation};
-use super::name::index_column_names;
-use super::text::column_expression;
+use super::change::Change;
+use super::column::next_position;
 use super::tuning::check_table_tuning;
 use super::view::stored_query;
 use crate::catalog::{
-    Column, ColumnPosition, Generation, Index, IndexTerm, Name, ObjectId, ObjectName, Privileges,
-    Relation, SearchPath, SqlSchema, Table, UserType, View,
+    Column, Generation, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath, SqlSchema,
+    Table, UserType, View,
 };
 use crate::privilege::forbidden;
 use crate::query::{Run, prepare_query, prepare_view};
@@ -93,41 +91,29 @@ impl Change<'_> {
                 }
                 TableItem::Constraint(constraint) => constraints.push(&**constraint),
                 TableItem::Like(like) => {
-                    let source = self.copy_columns(&mut table, like)?;
+                    let source = self.like_source(&table, like)?;
+                    self.copy_columns(&mut table, like, &source)?;
                     likes.push((like, source));
                 }
             }
         }
         check_names(&table)?;
         check_table_tuning(&table, &syntax.tuning)?;
-        if table.columns.is_empty() {
-            return Err(SqlError::unsupported("a table without columns"));
-        }
         for (position, value) in generated {
             self.set_generation(&mut table, position, value)?;
         }
-        // PostgreSQL creates checks first, then the primary key, other keys, and references.
-        constraints.sort_by_key(|constraint| match &constraint.rule {
-            ConstraintRule::Check(_) => 0,
-            ConstraintRule::PrimaryKey(_) => 1,
-            ConstraintRule::Unique { .. } | ConstraintRule::UsingIndex { .. } => 2,
-            ConstraintRule::ForeignKey(..) => 3,
-        });
-        let mut keys: Vec<&[Name]> = Vec::new();
-        for constraint in constraints {
-            if let ConstraintRule::PrimaryKey(columns) | ConstraintRule::Unique { columns, .. } =
-                &constraint.rule
-            {
-                // The same key twice needs one index.
-                if constraint.name.is_none() && keys.contains(&columns.as_slice()) {
-                    continue;
-                }
-                keys.push(columns);
-            }
+        let (references, others): (Vec<_>, Vec<_>) = merge_constraints(constraints)?
+            .into_iter()
+            .partition(|constraint| matches!(constraint.rule, ConstraintRule::ForeignKey(..)));
+        for constraint in &others {
             self.add_constraint(&mut table, constraint, false)?;
         }
         for (like, source) in likes {
             self.copy_rules(&mut table, like, &source)?;
+        }
+        // They may refer to any key of this table.
+        for constraint in &references {
+            self.add_constraint(&mut table, constraint, false)?;
         }
         self.put_relation(table.into())?;
         self.set_on_commit(id, syntax.on_commit)
@@ -143,144 +129,6 @@ impl Change<'_> {
         if action != OnCommit::PreserveRows {
             self.writes.set_on_commit(table, action);
         }
-        Ok(())
-    }
-
-    /// Copies the columns of `LIKE`, and returns the table that has them.
-    fn copy_columns(
-        &mut self,
-        table: &mut Table,
-        like: &LikeClause,
-    ) -> Result<Arc<Table>, SqlError> {
-        let found = self.find(&like.table);
-        let (_, source) = found.ok_or_else(|| unknown_relation(&like.table))?;
-        let Relation::Table(source) = source else {
-            return Err(SqlError::unsupported("LIKE with a view"));
-        };
-        self.catalog
-            .check_privileges(self.role(), source.id, Privileges::SELECT)?;
-        let private: Vec<_> = self.catalog.private_columns(&source).collect();
-        for (position, column) in source.visible_columns() {
-            if let Some((_, readers)) = private.iter().find(|(private, _)| *private == position) {
-                let copied = u16::try_from(table.columns.len()).unwrap_or(u16::MAX);
-                self.set_readers(table.id, ColumnPosition::new(copied), *readers)?;
-            }
-            let mut copy = Column::new(column.name.clone(), column.column_type.clone());
-            copy.is_nullable = column.is_nullable;
-            if like.parts.contains(&LikePart::Defaults) {
-                copy.default = self.copy_default(column, &source, table.schema)?;
-            }
-            match &column.generation {
-                Some(Generation::Stored(_)) if like.parts.contains(&LikePart::Generated) => {
-                    copy.generation.clone_from(&column.generation);
-                }
-                Some(Generation::Identity { is_always, .. })
-                    if like.parts.contains(&LikePart::Identity) =>
-                {
-                    let position = u16::try_from(table.columns.len()).unwrap_or(u16::MAX);
-                    let position = ColumnPosition::new(position);
-                    let options = SequenceOptions::default();
-                    let identity = self.identity(table, &copy, position, *is_always, &options)?;
-                    copy.generation = Some(identity);
-                }
-                _ => {}
-            }
-            table.columns.push(copy);
-        }
-        Ok(source)
-    }
-
-    /// Copies the constraints and indexes of `LIKE`.
-    fn copy_rules(
-        &mut self,
-        table: &mut Table,
-        like: &LikeClause,
-        source: &Table,
-    ) -> Result<(), SqlError> {
-        let names = |columns: &[ColumnPosition]| -> Vec<Name> {
-            let columns = columns.iter();
-            columns
-                .map(|column| source.columns[column.to_index()].name.clone())
-                .collect()
-        };
-        for constraint in &source.constraints {
-            let (rule, name) = match &constraint.kind {
-                crate::catalog::ConstraintKind::Check(text)
-                    if like.parts.contains(&LikePart::Constraints) =>
-                {
-                    let rule = ConstraintRule::Check(Box::new(parse_expression(text)?));
-                    (rule, Some(constraint.name.clone()))
-                }
-                crate::catalog::ConstraintKind::PrimaryKey { columns, .. }
-                    if like.parts.contains(&LikePart::Indexes) =>
-                {
-                    (ConstraintRule::PrimaryKey(names(columns)), None)
-                }
-                crate::catalog::ConstraintKind::Unique { columns, .. }
-                    if like.parts.contains(&LikePart::Indexes) =>
-                {
-                    let columns = names(columns);
-                    let has_distinct_nulls = true;
-                    let rule = ConstraintRule::Unique {
-                        columns,
-                        has_distinct_nulls,
-                    };
-                    (rule, None)
-                }
-                _ => continue,
-            };
-            let syntax = ConstraintSyntax {
-                name,
-                rule,
-                deferral: constraint.deferral,
-                included: Vec::new(),
-                tuning: Vec::new(),
-                is_validated: true,
-            };
-            self.add_constraint(table, &syntax, false)?;
-        }
-        for index in source
-            .indexes
-            .iter()
-            .filter(|_| like.parts.contains(&LikePart::Indexes))
-        {
-            let is_constraint = source.constraints.iter().any(|constraint| {
-                matches!(&constraint.kind,
-                    crate::catalog::ConstraintKind::PrimaryKey { index: Some(id), .. }
-                    | crate::catalog::ConstraintKind::Unique { index: id, .. } if *id == index.id)
-            });
-            if !is_constraint {
-                self.copy_index(table, source, index)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn copy_index(
-        &mut self,
-        table: &mut Table,
-        source: &Table,
-        index: &Index,
-    ) -> Result<(), SqlError> {
-        let mut copy = index.clone();
-        let mut values = Vec::new();
-        for column in &mut copy.columns {
-            if let IndexTerm::Column(position) = &mut column.term {
-                let name = &source.columns[position.to_index()].name;
-                let found = table.find_column(name).map(|(position, _)| position);
-                *position = found.expect("LIKE copied all columns");
-                values.push(column_expression(name));
-            } else if let IndexTerm::Expression(text, _) = &column.term {
-                values.push(parse_expression(text)?);
-            }
-        }
-        let names = index_column_names(&values.iter().collect::<Vec<_>>());
-        let names: Vec<_> = names.iter().map(String::as_str).collect();
-        copy.id = self.allocate_id()?;
-        copy.number = copy.id.get();
-        copy.name =
-            super::name::relation_name(&self.catalog, table.schema, &table.name, &names, "idx");
-        table.indexes.push(copy);
         Ok(())
     }
 
@@ -319,6 +167,7 @@ impl Change<'_> {
                 None => Name::truncated(&column.name)
                     .map_err(|error| SqlError::new(SqlState::SYNTAX_ERROR, error.to_string()))?,
             };
+            next_position(&table, &name)?;
             table.columns.push(Column::new(name, column_type));
         }
         check_names(&table)?;
@@ -349,9 +198,13 @@ impl Change<'_> {
     }
 
     pub(super) fn create_index(&mut self, syntax: &CreateIndex) -> Result<(), SqlError> {
-        let found = self.find(&syntax.table);
-        let (_, found) = found.ok_or_else(|| unknown_relation(&syntax.table))?;
-        let Relation::Table(table) = found else {
+        let (id, _) = self.require(&syntax.table)?;
+        let Some(table) = self
+            .catalog
+            .table(id)
+            .filter(|table| table.id == id)
+            .cloned()
+        else {
             let message = format!("cannot create index on relation \"{}\"", syntax.table.name);
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         };
@@ -496,15 +349,62 @@ impl Change<'_> {
         let labels = labels.collect::<Result<Vec<_>, _>>()?;
         let definition = EnumType::new(name.name.as_text().clone(), labels)
             .map_err(|error| label_error(&error))?;
+        let id = self.allocate_id()?;
         let user_type = UserType {
-            id: self.allocate_id()?,
+            id,
             array_id: self.allocate_id()?,
             schema,
             name: name.name.clone(),
-            definition: Arc::new(definition),
+            definition: Arc::new(definition.with_id(id.get())),
         };
         self.put_type(user_type)
     }
+}
+
+/// Returns the constraints of a new table in the order in which PostgreSQL names them. Equal keys become one.
+fn merge_constraints(
+    mut constraints: Vec<&ConstraintSyntax>,
+) -> Result<Vec<ConstraintSyntax>, SqlError> {
+    constraints.sort_by_key(|constraint| match &constraint.rule {
+        ConstraintRule::Check(_) => 0,
+        ConstraintRule::PrimaryKey(_) => 1,
+        _ => 2,
+    });
+    let mut merged: Vec<ConstraintSyntax> = Vec::new();
+    for constraint in constraints {
+        let equal = match &constraint.rule {
+            ConstraintRule::UsingIndex { .. } => {
+                let message = "cannot use an existing index in CREATE TABLE";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            ConstraintRule::Unique {
+                columns,
+                has_distinct_nulls,
+            } => merged.iter_mut().find(|other| {
+                let is_same_key = match &other.rule {
+                    ConstraintRule::PrimaryKey(key) => key == columns && *has_distinct_nulls,
+                    ConstraintRule::Unique {
+                        columns: key,
+                        has_distinct_nulls: nulls,
+                    } => key == columns && nulls == has_distinct_nulls,
+                    _ => false,
+                };
+                is_same_key
+                    && other.deferral == constraint.deferral
+                    && other.included == constraint.included
+            }),
+            _ => None,
+        };
+        match equal {
+            Some(equal) => equal.name = equal.name.take().or_else(|| constraint.name.clone()),
+            // An empty table fulfils every constraint.
+            None => merged.push(ConstraintSyntax {
+                is_validated: true,
+                ..constraint.clone()
+            }),
+        }
+    }
+    Ok(merged)
 }
 
 /// Returns an error for the names of schemas that only the system has.
@@ -535,8 +435,11 @@ pub(super) fn label_error(error: &EnumError) -> SqlError {
     }
 }
 
-/// Checks that no two columns have the same name.
+/// Checks that a table has columns, and that no two have the same name.
 fn check_names(table: &Table) -> Result<(), SqlError> {
+    if table.columns.is_empty() {
+        return Err(SqlError::unsupported("a table without columns"));
+    }
     for (index, column) in table.columns.iter().enumerate() {
         if table.columns[..index]
             .iter()

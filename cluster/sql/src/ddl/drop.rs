@@ -10,11 +10,10 @@ use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
 
 use super::change::Change;
-use super::default::uses_sequence;
 use super::text::column_names;
 use crate::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Generation, IndexTerm, Name, ObjectId,
-    ObjectName, Relation, RowKey, Table, View,
+    ObjectName, Relation, RowKey, Sequence, Table, View,
 };
 use crate::sql_type::SqlType;
 use crate::write::find_parent_key;
@@ -86,6 +85,14 @@ fn is_undefined(error: &SqlError) -> bool {
 fn uses_column(text: &str, column: &Name) -> bool {
     let names = parse_expression(text).map(|expr| column_names(&expr));
     names.is_ok_and(|names| names.iter().any(|name| **name == **column))
+}
+
+/// Returns the generated columns whose expressions use a column.
+pub(super) fn generated_from<'t>(
+    table: &'t Table,
+    name: &Name,
+) -> impl Iterator<Item = (ColumnPosition, &'t Column)> {
+    table.visible_columns().filter(move |(_, column)| matches!(&column.generation, Some(Generation::Stored(text)) if uses_column(text, name)))
 }
 
 /// Returns the foreign key of a constraint.
@@ -222,6 +229,17 @@ impl Change<'_> {
             ObjectKind::Extension => Err(unknown(SqlState::UNDEFINED_OBJECT)),
             ObjectKind::Type => {
                 let found = self.catalog.find_type(name, environment.search_path);
+                let is_row_type = self.find(name).is_some_and(|(id, relation)| {
+                    id == relation.id() && !matches!(relation, Relation::Sequence(_))
+                });
+                if found.is_none()
+                    && (is_row_type
+                        || name.schema.is_none() && crate::builtin::has_type(&name.name))
+                {
+                    return Err(SqlError::unsupported(
+                        "a change of a type that is not an enum",
+                    ));
+                }
                 let found = found.ok_or_else(|| unknown(SqlState::UNDEFINED_OBJECT))?;
                 let name = self.visible_name(found.schema, &found.name);
                 Ok((found.id, format!("type {name}")))
@@ -231,6 +249,9 @@ impl Change<'_> {
                     ObjectKind::Index => SqlState::UNDEFINED_OBJECT,
                     _ => SqlState::UNDEFINED_TABLE,
                 };
+                if self.is_system_relation(name) {
+                    self.require(name)?;
+                }
                 let (id, relation) = self.find(name).ok_or_else(|| unknown(state))?;
                 let (found, description) = if id == relation.id() {
                     let found = match &relation {
@@ -285,11 +306,12 @@ impl Change<'_> {
                         self.drop_constraints(&other, &refers, &description, dependents)?;
                     }
                 }
-                self.drop_owned_sequences(id, None)?;
+                self.drop_owned_sequences(id, None, dependents)?;
             }
-            Relation::Sequence(_) => self.drop_defaults(&relation, &description, dependents)?,
+            Relation::Sequence(sequence) => self.check_no_identity(sequence, &description)?,
             Relation::View(_) => {}
         }
+        self.drop_referrers(id, Some(id), dependents)?;
         self.remove_relation(id)?;
         self.drop_broken_views(&description, dependents)
     }
@@ -345,51 +367,80 @@ impl Change<'_> {
         &mut self,
         table: ObjectId,
         column: Option<ColumnPosition>,
-    ) -> Result<(), SqlError> {
-        let relations = self.catalog.relations();
-        let owned = relations.filter_map(|relation| match relation {
-            Relation::Sequence(sequence) => {
-                let (owner, position) = sequence.owner?;
-                let is_column = column.is_none_or(|column| column == position);
-                (owner == table && is_column).then_some(sequence.id)
-            }
-            _ => None,
-        });
-        let owned: Vec<_> = owned.collect();
-        owned
-            .into_iter()
-            .try_for_each(|id| self.remove_relation(id))
-    }
-
-    /// Removes the defaults that use a sequence.
-    fn drop_defaults(
-        &mut self,
-        sequence: &Relation,
-        owner: &str,
         dependents: &mut Dependents,
     ) -> Result<(), SqlError> {
-        // The changed catalogue may lack the sequence already.
-        let catalog = self.base_environment().catalog;
-        for table in self.tables() {
-            let name = self.visible_name(table.schema, &table.name);
-            let mut changed = (*table).clone();
-            for column in &mut changed.columns {
-                let is_identity = matches!(&column.generation,
-                    Some(Generation::Identity { sequence: own, .. }) if *own == sequence.id());
-                if is_identity {
-                    let column = format!("column {} of table {name}", column.name);
-                    let message = format!("cannot drop {owner} because {column} requires it");
-                    let hint = format!("You can drop {column} instead.");
-                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS, message).with_hint(hint));
-                }
-                if uses_sequence(column, &table, sequence.id(), catalog) {
-                    let text = format!("default value for column {} of table {name}", column.name);
-                    dependents.add(text, owner);
-                    column.default = None;
+        for sequence in self.owned_sequences(table, column) {
+            self.drop_referrers(sequence.id, column.is_none().then_some(table), dependents)?;
+            self.remove_relation(sequence.id)?;
+        }
+        Ok(())
+    }
+
+    fn check_no_identity(&self, sequence: &Sequence, description: &str) -> Result<(), SqlError> {
+        let Some((table, column)) = sequence.owner else {
+            return Ok(());
+        };
+        let column = &self.table(table)?.columns[column.to_index()];
+        if !matches!(column.generation, Some(Generation::Identity { sequence: id, .. }) if id == sequence.id)
+        {
+            return Ok(());
+        }
+        let column = format!("column {} of {}", column.name, self.describe_object(table));
+        let message = format!("cannot drop {description} because {column} requires it");
+        let hint = format!("You can drop {column} instead.");
+        Err(SqlError::new(SqlState::DEPENDENT_OBJECTS, message).with_hint(hint))
+    }
+
+    /// Removes the defaults, checks, indexes and generated columns whose expressions refer to an object.
+    fn drop_referrers(
+        &mut self,
+        object: ObjectId,
+        dropped_table: Option<ObjectId>,
+        dependents: &mut Dependents,
+    ) -> Result<(), SqlError> {
+        let owner = self.describe_object(object);
+        for id in self.tables().iter().map(|table| table.id) {
+            if Some(id) == dropped_table || dependents.named.contains(&id) {
+                continue;
+            }
+            let mut table = self.table(id)?;
+            let texts = self.referring_expressions(&table, object)?;
+            if texts.is_empty() {
+                continue;
+            }
+            let (old, name) = (Arc::new(table.clone()), self.describe_object(id));
+            for column in &mut table.columns {
+                if column
+                    .default
+                    .take_if(|text| texts.contains(text))
+                    .is_some()
+                {
+                    dependents.add(
+                        format!("default value for column {} of {name}", column.name),
+                        &owner,
+                    );
                 }
             }
-            if changed != *table {
-                self.put_relation(changed.into())?;
+            let is_referring = |constraint: &mut Constraint| matches!(&constraint.kind, ConstraintKind::Check(text) if texts.contains(text));
+            for constraint in table.constraints.extract_if(.., is_referring) {
+                dependents.add(format!("constraint {} on {name}", constraint.name), &owner);
+            }
+            let indexes = table.indexes.extract_if(.., |index| {
+index.predicate.iter().any(|text| texts.contains(text)) || index.columns.iter().any(|column| matches!(&column.term, IndexTerm::Expression(text, _) if texts.contains(text)))
+});
+            for index in indexes {
+                dependents.add(
+                    format!("index {}", self.visible_name(old.schema, &index.name)),
+                    &owner,
+                );
+            }
+            self.replace_table(&old, table)?;
+            for (position, column) in old.visible_columns() {
+                if matches!(&column.generation, Some(Generation::Stored(text)) if texts.contains(text))
+                {
+                    dependents.add(format!("column {} of {name}", column.name), &owner);
+                    self.drop_column(id, position, dependents)?;
+                }
             }
         }
         Ok(())
@@ -481,6 +532,7 @@ impl Change<'_> {
                 self.drop_column(table.id, position, dependents)?;
             }
         }
+        self.drop_referrers(id, None, dependents)?;
         self.remove_type(id)?;
         self.drop_broken_views(description, dependents)
     }
@@ -494,17 +546,7 @@ impl Change<'_> {
         let Some(Relation::Table(table)) = self.catalog.relation(id).cloned() else {
             return Ok(());
         };
-        let owner = table
-            .constraints
-            .iter()
-            .find(|constraint| match &constraint.kind {
-                ConstraintKind::PrimaryKey { index, .. } => {
-                    constraint.id == id || *index == Some(id)
-                }
-                ConstraintKind::Unique { index, .. } => *index == id,
-                _ => false,
-            });
-        if let Some(owner) = owner {
+        if let Some(owner) = table.constraint_of_index(id) {
             let name = self.visible_name(table.schema, &table.name);
             let owner = format!("constraint {} on table {name}", owner.name);
             let message = format!("cannot drop {description} because {owner} requires it");
@@ -551,10 +593,18 @@ impl Change<'_> {
         let name = old.columns[position.to_index()].name.clone();
         let table_name = self.visible_name(old.schema, &old.name);
         let description = format!("column {name} of table {table_name}");
+        for (generated, column) in generated_from(&old, &name) {
+            dependents.add(
+                format!("column {} of table {table_name}", column.name),
+                &description,
+            );
+            self.drop_column(id, generated, dependents)?;
+        }
+        let old = self.table(id)?;
         let mut table = old.clone();
         table.indexes.retain(|index| {
             let predicate = index.predicate.as_ref();
-            let uses = index.columns.iter().any(|column| match &column.term {
+            let uses = index.all_columns().iter().any(|column| match &column.term {
                 IndexTerm::Column(column) => *column == position,
                 IndexTerm::Expression(text, _) => uses_column(text, &name),
             });
@@ -563,20 +613,19 @@ impl Change<'_> {
         table
             .constraints
             .retain(|constraint| match &constraint.kind {
-                ConstraintKind::PrimaryKey { columns, .. }
-                | ConstraintKind::Unique { columns, .. } => !columns.contains(&position),
+                ConstraintKind::PrimaryKey {
+                    index: Some(id), ..
+                }
+                | ConstraintKind::Unique { index: id, .. } => {
+                    table.indexes.iter().any(|index| index.id == *id)
+                }
+                ConstraintKind::PrimaryKey { columns, .. } => !columns.contains(&position),
                 ConstraintKind::Check(text) => !uses_column(text, &name),
                 ConstraintKind::ForeignKey(key) => !key.columns.contains(&position),
             });
         if matches!(&table.key, RowKey::Columns(key) if key.contains(&position)) {
             table.key = RowKey::Hidden;
         }
-        let generated = table.visible_columns().filter(|(_, column)| {
-            matches!(&column.generation, Some(Generation::Stored(text)) if uses_column(text, &name))
-        });
-        let generated: Vec<_> = generated
-            .map(|(position, column)| (position, column.name.clone()))
-            .collect();
         let column = &mut table.columns[position.to_index()];
         let number = position.get() + 1;
         let dropped_name = format!("........pg.dropped.{number}........");
@@ -591,14 +640,10 @@ impl Change<'_> {
             column_type: ColumnType::Text,
         };
         self.remove_column_comment(id, position)?;
-        self.drop_owned_sequences(id, Some(position))?;
+
         self.drop_own_references(&mut table, &description, dependents);
         self.replace_table(&Arc::new(old), table)?;
-        for (generated, generated_name) in generated {
-            let text = format!("column {generated_name} of table {table_name}");
-            dependents.add(text, &description);
-            self.drop_column(id, generated, dependents)?;
-        }
+        self.drop_owned_sequences(id, Some(position), dependents)?;
         self.drop_unsupported_references(id, &description, dependents)?;
         self.drop_broken_views(&description, dependents)
     }

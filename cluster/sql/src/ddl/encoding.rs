@@ -109,6 +109,8 @@ struct StoredIndexColumn {
 enum StoredTerm {
     Column(u16),
     Expression(String, StoredType),
+    /// Column of `INCLUDE`.
+    Included(u16),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -362,7 +364,7 @@ impl StoredEnum {
             array_id: ObjectId::new(self.array_id),
             schema: ObjectId::new(self.schema),
             name,
-            definition: Arc::new(definition.map_err(|_| corrupt())?),
+            definition: Arc::new(definition.map_err(|_| corrupt())?.with_id(id.get())),
         })
     }
 }
@@ -409,7 +411,12 @@ impl StoredTable {
                     is_descending: column.order.is_descending,
                     has_nulls_first: column.order.has_nulls_first,
                 });
-                columns.collect()
+                let included = index.included.iter().map(|position| StoredIndexColumn {
+                    term: StoredTerm::Included(position.get()),
+                    is_descending: false,
+                    has_nulls_first: false,
+                });
+                columns.chain(included).collect()
             },
             is_unique: index.is_unique,
             has_distinct_nulls: index.has_distinct_nulls,
@@ -467,27 +474,32 @@ impl StoredTable {
             });
         }
         for stored in self.indexes {
-            let columns = stored.columns.into_iter().map(|column| {
-                Ok(IndexColumn {
-                    term: match column.term {
-                        StoredTerm::Column(position) => {
-                            IndexTerm::Column(ColumnPosition::new(position))
-                        }
-                        StoredTerm::Expression(text, column_type) => {
-                            IndexTerm::Expression(text, load_type(&column_type, catalog)?)
-                        }
-                    },
-                    order: ColumnOrder {
-                        is_descending: column.is_descending,
-                        has_nulls_first: column.has_nulls_first,
-                    },
-                })
-            });
+            let (mut columns, mut included) = (Vec::new(), Vec::new());
+            for column in stored.columns {
+                let term = match column.term {
+                    StoredTerm::Column(position) => {
+                        IndexTerm::Column(ColumnPosition::new(position))
+                    }
+                    StoredTerm::Expression(text, column_type) => {
+                        IndexTerm::Expression(text, load_type(&column_type, catalog)?)
+                    }
+                    StoredTerm::Included(position) => {
+                        included.push(ColumnPosition::new(position));
+                        continue;
+                    }
+                };
+                let order = ColumnOrder {
+                    is_descending: column.is_descending,
+                    has_nulls_first: column.has_nulls_first,
+                };
+                columns.push(IndexColumn { term, order });
+            }
             table.indexes.push(Index {
                 id: ObjectId::new(stored.id),
                 name: name(&stored.name)?,
                 number: stored.id,
-                columns: columns.collect::<Result<_, SqlError>>()?,
+                columns,
+                included,
                 is_unique: stored.is_unique,
                 has_distinct_nulls: stored.has_distinct_nulls,
                 predicate: stored.predicate,

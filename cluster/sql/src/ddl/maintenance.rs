@@ -6,7 +6,7 @@ use pyralog_parser::ast::{Maintenance, ObjectKind, ReindexTarget, VacuumTarget};
 use pyralog_types::{SqlError, SqlState};
 
 use super::alter::unknown_column;
-use super::change::{Change, unknown_relation};
+use super::change::Change;
 use super::tuning::check_cluster_index;
 use crate::catalog::{ObjectId, ObjectName};
 use crate::privilege::forbidden;
@@ -48,20 +48,9 @@ pub(crate) fn maintain(
 }
 
 impl Change<'_> {
-    fn is_system_relation(&self, name: &ObjectName) -> bool {
-        let schema = name.schema.as_deref().unwrap_or("pg_catalog");
-        self.base_environment()
-            .system
-            .relation(schema, &name.name)
-            .is_some()
-    }
-
     /// Finds a table or index, which the current role must own.
     fn find_maintained(&self, kind: ObjectKind, name: &ObjectName) -> Result<ObjectId, SqlError> {
-        if self.is_system_relation(name) {
-            return Err(SqlError::unsupported("maintenance of a system catalog"));
-        }
-        self.find(name).ok_or_else(|| unknown_relation(name))?;
+        self.require(name)?;
         let (id, _) = self.resolve(kind, name)?;
         self.check_owner(id)?;
         Ok(id)
@@ -72,7 +61,7 @@ impl Change<'_> {
         if self.is_system_relation(name) && target.columns.is_empty() {
             return Ok(());
         }
-        let (id, _) = self.find(name).ok_or_else(|| unknown_relation(name))?;
+        let (id, _) = self.require(name)?;
         let is_owner = [id, ObjectId::DATABASE]
             .iter()
             .any(|object| self.catalog.is_owner(self.role(), *object));

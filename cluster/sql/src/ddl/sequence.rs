@@ -3,8 +3,8 @@
 use pyralog_parser::ast::{AlterSequence, Choice, SequenceOptions};
 use pyralog_types::{ColumnType, SqlError, SqlState};
 
-use super::change::{Change, unknown_relation};
-use crate::catalog::{ColumnPosition, Name, ObjectId, ObjectName, Relation, Sequence};
+use super::change::Change;
+use crate::catalog::{ColumnPosition, Generation, Name, ObjectId, ObjectName, Relation, Sequence};
 
 /// Returns the smallest and largest number of a type.
 fn range(data_type: &ColumnType) -> (i64, i64) {
@@ -58,6 +58,33 @@ impl Sequence {
             );
             SqlError::new(SqlState::SEQUENCE_LIMIT, message)
         })
+    }
+
+    /// Changes the type. Limits that are those of the old type follow it.
+    pub(super) fn set_type(&mut self, data_type: ColumnType) {
+        let ((old_min, old_max), (min, max)) = (range(&self.data_type), range(&data_type));
+        if self.min == old_min {
+            self.min = min;
+        }
+        if self.max == old_max {
+            self.max = max;
+        }
+        self.data_type = data_type;
+    }
+
+    /// Checks the number from which the sequence continues.
+    fn check_current(&self, value: i64) -> Result<(), SqlError> {
+        if !(self.min..=self.max).contains(&value) {
+            let (comparison, name, limit) = if value < self.min {
+                ("less", "MINVALUE", self.min)
+            } else {
+                ("greater", "MAXVALUE", self.max)
+            };
+            let message =
+                format!("RESTART value ({value}) cannot be {comparison} than {name} ({limit})");
+            return Err(SqlError::parameter(message));
+        }
+        Ok(())
     }
 
     fn apply(&mut self, options: &SequenceOptions, is_new: bool) -> Result<(), SqlError> {
@@ -116,6 +143,9 @@ impl Sequence {
                 self.start, self.max
             );
             return Err(SqlError::parameter(message));
+        }
+        if is_new && matches!(options.restart, Some(Choice::Value(_))) {
+            return Err(SqlError::unsupported("RESTART WITH for a new sequence"));
         }
         if let Some(cache) = options.cache {
             if cache <= 0 {
@@ -180,12 +210,36 @@ impl Change<'_> {
         Ok(id)
     }
 
+    /// Returns the sequences of a table, or of one of its columns.
+    pub(super) fn owned_sequences(
+        &self,
+        table: ObjectId,
+        column: Option<ColumnPosition>,
+    ) -> Vec<Sequence> {
+        let owned = self.catalog.relations().filter_map(|relation| {
+            let Relation::Sequence(sequence) = relation else {
+                return None;
+            };
+            let (owner, position) = sequence.owner?;
+            (owner == table && column.is_none_or(|column| column == position))
+                .then(|| (**sequence).clone())
+        });
+        owned.collect()
+    }
+
     /// Applies `OWNED BY`.
     fn set_owner(
         &self,
         options: &SequenceOptions,
         sequence: &mut Sequence,
     ) -> Result<(), SqlError> {
+        if options.owner.is_some()
+            && let Some((table, column)) = sequence.owner
+            && matches!(self.table(table)?.columns[column.to_index()].generation, Some(Generation::Identity { sequence: id, .. }) if id == sequence.id)
+        {
+            let message = "cannot change ownership of identity sequence";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
         let (name, column) = match &options.owner {
             None => return Ok(()),
             Some(Choice::Default) => {
@@ -194,8 +248,8 @@ impl Change<'_> {
             }
             Some(Choice::Value(owner)) => owner,
         };
-        let (_, found) = self.find(name).ok_or_else(|| unknown_relation(name))?;
-        let Relation::Table(table) = found else {
+        let (id, _) = self.require(name)?;
+        let Some(table) = self.catalog.table(id).filter(|table| table.id == id) else {
             let message = "sequence cannot be owned by relation";
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         };
@@ -224,7 +278,7 @@ impl Change<'_> {
                 ));
                 return Ok(());
             }
-            return Err(unknown_relation(&alter.name));
+            return Err(self.missing_relation(&alter.name));
         };
         let Relation::Sequence(sequence) = found else {
             let message = format!("\"{}\" is not a sequence", alter.name.name);
@@ -241,39 +295,30 @@ impl Change<'_> {
         sequence: &mut Sequence,
         options: &SequenceOptions,
     ) -> Result<(), SqlError> {
-        let mut options = options.clone();
         if options.data_type.is_some() {
-            // The limits follow the type, unless they were chosen.
-            let (old_min, old_max) = range(&sequence.data_type);
-            sequence.data_type = self.sequence_type(&options)?;
-            if sequence.max == old_max && options.max.is_none() {
-                options.max = Some(Choice::Default);
-            }
-            if sequence.min == old_min && options.min.is_none() {
-                options.min = Some(Choice::Default);
-            }
+            sequence.set_type(self.sequence_type(options)?);
         }
-        sequence.apply(&options, false)?;
-        self.set_owner(&options, sequence)?;
+        let first = sequence.start;
+        sequence.apply(options, false)?;
+        self.set_owner(options, sequence)?;
         if let Some(restart) = options.restart {
             let value = match restart {
                 Choice::Value(value) => value,
                 Choice::Default => sequence.start,
             };
-            if !(sequence.min..=sequence.max).contains(&value) {
-                let (comparison, name, limit) = if value < sequence.min {
-                    ("less", "MINVALUE", sequence.min)
-                } else {
-                    ("greater", "MAXVALUE", sequence.max)
-                };
-                let message =
-                    format!("RESTART value ({value}) cannot be {comparison} than {name} ({limit})");
-                return Err(SqlError::parameter(message));
-            }
+            sequence.check_current(value)?;
             let environment = self.environment();
             environment
                 .session
                 .set_sequence_value(sequence.id, value, false)?;
+        } else {
+            let session = self.environment().session;
+            let state = session.sequence_state(sequence.id)?;
+            sequence.check_current(state.map_or(first, |(value, _)| value))?;
+            // `START` only sets the number for a later `RESTART`.
+            if state.is_none() && sequence.start != first {
+                session.set_sequence_value(sequence.id, first, false)?;
+            }
         }
         self.put_relation(sequence.clone().into())
     }

@@ -87,7 +87,9 @@ pub(super) struct Referrer {
 impl Referrer {
     /// Reports whether a change of a row concerns the columns.
     pub(super) fn has_changed(&self, old: &[Datum], new: Option<&[Datum]>) -> bool {
-        new.is_none_or(|new| has_changed(&self.columns, old, new))
+        // A change from 1.0 to 1.00 cascades too.
+        let mut columns = self.columns.iter().map(|column| column.to_index());
+        new.is_none_or(|new| columns.any(|column| !old[column].is_identical(&new[column])))
     }
 }
 

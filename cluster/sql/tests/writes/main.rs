@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod cases;
+mod clauses;
 mod clients;
 mod generate;
 mod mixed;

@@ -107,6 +107,11 @@ oracle: ## record the results of PostgreSQL 15 for the SQL tests again
 	scripts/postgres.sh scripts/nextest.sh --workspace --test queries --test writes --test sessions --test engines -- \
 		--profile one --run-ignored only --test-threads 1 record_
 
+.PHONY: extremes
+extremes: ## call every SQL function with extreme arguments on a server with 1 GB of memory (F="…" for some)
+	scripts/programs.sh pyralog-node
+	scripts/extremes.py target/bin/pyralog-node --only "$(F)" $(FLAGS)
+
 .PHONY: sim
 sim: ## simulate SIM_SEEDS networks with faults (20000), and the time to finality
 	scripts/with-build scripts/programs.sh pyralog-testnet

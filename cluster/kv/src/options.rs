@@ -1,5 +1,6 @@
 //! Store options, and the configuration of the storage engine.
 
+use pyralog_io::memory::memory_limit;
 use pyralog_primitives::ByteCount;
 use rocksdb::{
     BlockBasedOptions, Cache, DBCompressionType, DBRecoveryMode, InfoLogger, LogLevel,
@@ -14,7 +15,7 @@ const MIB: usize = 1024 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Size of the block cache. Too low: every account that a block touches is read from
-    /// disk.
+    /// disk. A size up to the default shrinks to a sixteenth of the memory of the process.
     pub cache: ByteCount,
     /// Free disk space below which the store reports that space is low. The default
     /// covers a full write-ahead log, all memtables, and a compaction of the largest
@@ -46,6 +47,9 @@ impl Default for Options {
 const WAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// Maximum size of all memtables together; further writes wait for the disk.
 const MEMTABLES_BYTES_MAX: usize = 256 * MIB;
+/// Minimum ratio of the memory of the process to the memtables, and to a block cache of the default size. Too low: a
+/// node with two stores exceeds the limit of a small container. Too high: more reads and flushes.
+const MEMORY_RATIO_MIN: usize = 16;
 /// Size of a small memtable. Too low: more files and compactions. Too high: inserts miss the CPU cache,
 /// and the families are flushed together, which delays blocks.
 const SMALL_MEMTABLE_BYTES: usize = 8 * MIB;
@@ -79,7 +83,7 @@ pub(crate) fn database_options(shared: &SharedOptions) -> RocksOptions {
     // The manifest records which logs must exist.
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_max_total_wal_size(WAL_BYTES_MAX);
-    options.set_db_write_buffer_size(MEMTABLES_BYTES_MAX);
+    options.set_db_write_buffer_size(MEMTABLES_BYTES_MAX.min(memory_limit() / MEMORY_RATIO_MIN));
     // Other messages contain keys, which may be personal data.
     options.set_log_level(LogLevel::Warn);
     options.set_max_log_file_size(INFO_LOG_BYTES_MAX);
@@ -152,7 +156,10 @@ pub(crate) struct SharedOptions {
 
 impl SharedOptions {
     pub(crate) fn of(options: &Options) -> Self {
-        let bytes = usize::try_from(options.cache.get()).unwrap_or(usize::MAX);
+        let mut bytes = usize::try_from(options.cache.get()).unwrap_or(usize::MAX);
+        if options.cache <= Options::default().cache {
+            bytes = bytes.min(memory_limit() / MEMORY_RATIO_MIN);
+        }
         Self {
             cache: Cache::new_hyper_clock_cache(bytes, 0),
             table_count_max: options.table_count_max(),

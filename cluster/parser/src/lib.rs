@@ -27,7 +27,7 @@ mod source;
 mod tests;
 pub mod visit;
 
-use pyralog_types::{SqlError, SqlState};
+use pyralog_types::{MemoryPool, SqlError, SqlState};
 
 use self::ast::{Expr, Node, Query, QueryBody, Select, SelectItem, Syntax, TypeName};
 pub use self::keywords::{keywords, quote_identifier};
@@ -47,6 +47,11 @@ const STACK_BYTES: usize = 4 << 20;
 /// Parses a text of statements. An error anywhere fails the whole text; empty statements are left out.
 pub fn parse_statements(text: &str) -> Result<Vec<Syntax>, SqlError> {
     Lowerer::new(text, Origin::Client, &Usage::default())?.parse_statements()
+}
+
+/// Like [`parse_statements`], and reserves the memory of the statements in a pool for as long as they exist.
+pub fn parse_statements_in(text: &str, pool: &MemoryPool) -> Result<Vec<Syntax>, SqlError> {
+    Lowerer::new(text, Origin::Client, &Usage::with_pool(pool))?.parse_statements()
 }
 
 /// Parses a stored query, such as that of a view. The tree has no positions.

@@ -171,6 +171,7 @@ impl<'t> Lowerer<'t> {
             node,
             depth: reached - self.usage.depth.get(),
             text: None,
+            memory: self.usage.memory.clone(),
             databases: self
                 .databases
                 .replace(outer_databases)

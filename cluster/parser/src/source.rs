@@ -11,8 +11,9 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::ops::Range;
+use std::sync::{Arc, Mutex, PoisonError};
 
-use pyralog_types::{Excerpt, InputError, SqlError, SqlState};
+use pyralog_types::{Excerpt, InputError, MemoryPool, PoolShare, SqlError, SqlState};
 
 use crate::ast::Position;
 use crate::grammar::GrammarError;
@@ -41,6 +42,7 @@ pub(crate) enum Origin {
 #[derive(Default)]
 pub(crate) struct Usage {
     tree_bytes: Cell<usize>,
+    pub(crate) memory: Option<Arc<Mutex<PoolShare>>>,
     /// Depth of the current node.
     pub(crate) depth: Cell<usize>,
     /// Greatest depth in the current statement.
@@ -48,12 +50,26 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
+    pub(crate) fn with_pool(pool: &MemoryPool) -> Self {
+        Self {
+            memory: Some(Arc::new(Mutex::new(pool.share()))),
+            ..Self::default()
+        }
+    }
+
     /// Counts bytes that the parser allocates or reads again.
     pub(crate) fn charge(&self, bytes: usize) -> Result<(), SqlError> {
         self.tree_bytes
             .set(self.tree_bytes.get().saturating_add(bytes));
         if self.tree_bytes.get() > TREE_BYTES_MAX {
             return Err(too_long());
+        }
+        if let Some(memory) = &self.memory {
+            // The plan and its copies follow the trees.
+            memory
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .grow(2 * bytes)?;
         }
         Ok(())
     }

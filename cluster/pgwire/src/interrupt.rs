@@ -122,6 +122,15 @@ impl Interrupt {
         });
     }
 
+    /// Forgets a timeout that came too late to stop its statement.
+    pub(crate) fn clear_timeout(&self) {
+        self.0.send_if_modified(|current| {
+            current
+                .take_if(|cause| *cause == Cause::StatementTimeout)
+                .is_some()
+        });
+    }
+
     /// Forgets causes of the statement before.
     pub(crate) fn clear(&self) {
         self.0.send_if_modified(|current| {

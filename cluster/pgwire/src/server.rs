@@ -17,7 +17,8 @@ use crate::clients::{Registration, Registry};
 use crate::connection::Connection;
 use crate::error::SqlError;
 use crate::local::LocalListener;
-use crate::session::{Backend, Login};
+use crate::pending::{Eviction, PendingConnections};
+use crate::session::{Backend, Login, Session as _};
 use crate::settings::Settings;
 use crate::startup;
 use crate::stream::{Failure, MessageStream};
@@ -25,6 +26,9 @@ use crate::stream::{Failure, MessageStream};
 /// Silence after which the system checks whether a client still exists. Too low: traffic. Too
 /// high: a client that lost power keeps its locks.
 const KEEPALIVE_IDLE: Duration = Duration::from_mins(1);
+/// Connections without a session that even a server with few sessions keeps. Too low: clients that connect together
+/// evict each other. Too high: more open files.
+const PENDING_COUNT_MIN: usize = 16;
 /// Address that stands for the tasks of this process. No client shares its limits.
 const LOCAL_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
@@ -34,6 +38,7 @@ pub(crate) struct Server<B> {
     pub(crate) settings: Settings,
     pub(crate) registry: Arc<Registry>,
     sessions: ConnectionLimit,
+    pending: PendingConnections,
     /// Whether sessions end as soon as they are idle.
     is_draining: watch::Sender<bool>,
 }
@@ -48,16 +53,13 @@ pub async fn serve<B: Backend>(
     stop: impl Future<Output = ()>,
 ) {
     let limits = settings.limits;
-    let connections = ConnectionLimit::new(
-        2 * limits.session_count_max,
-        2 * limits.session_count_per_address_max,
-    );
     let server = Arc::new(Server {
         backend,
         sessions: ConnectionLimit::new(
             limits.session_count_max,
             limits.session_count_per_address_max,
         ),
+        pending: PendingConnections::new(limits.session_count_max.max(PENDING_COUNT_MIN)),
         registry: Arc::new(Registry::new(settings.server_number)),
         settings,
         is_draining: watch::Sender::new(false),
@@ -82,15 +84,13 @@ pub async fn serve<B: Backend>(
                 continue;
             }
         };
-        let Some(permit) = connections.acquire(address.ip()) else {
-            tracing::debug!(%address, "closed a connection: too many");
-            continue;
-        };
+        let eviction = server.pending.add(address.ip());
         let server = Arc::clone(&server);
         tasks.spawn(async move {
-            let _permit = permit;
-            serve_client(&server, socket, address, registration).await;
+            serve_client(&server, socket, address, registration, eviction).await;
         });
+        // The evicted connection closes before a flood takes further file descriptors.
+        tokio::task::yield_now().await;
     }
     drop(listener);
     server.is_draining.send_replace(true);
@@ -128,6 +128,7 @@ async fn serve_client<B: Backend>(
     socket: MaybeTls,
     address: SocketAddr,
     registration: Registration,
+    mut eviction: Eviction,
 ) {
     if let MaybeTls::Plain(socket) = &socket
         && let Err(error) = configure_socket(socket, KEEPALIVE_IDLE)
@@ -139,6 +140,7 @@ async fn serve_client<B: Backend>(
     let opened = tokio::select! {
         opened = timeout_at(deadline, startup::open(server, socket)) => opened,
         _ = registration.interrupt.shutdown() => return,
+        _ = &mut eviction => return,
     };
     let (mut stream, startup) = match opened {
         Ok(Ok(Some(opened))) => opened,
@@ -157,6 +159,7 @@ async fn serve_client<B: Backend>(
             })
         }
         error = registration.interrupt.shutdown() => Err(error.into()),
+        _ = eviction => return,
     };
     let result = match login {
         Ok(login) => serve_session(server, &mut stream, login, &registration).await,
@@ -175,7 +178,12 @@ async fn serve_client<B: Backend>(
             return;
         }
     }
-    stream.close().await;
+    // A client that does not read delays this.
+    tokio::select! {
+        biased;
+        () = stream.close() => {}
+        _ = async { server.pending.add(address.ip()).await } => {}
+    }
 }
 
 async fn serve_session<B: Backend>(
@@ -190,6 +198,7 @@ async fn serve_session<B: Backend>(
         .ok_or_else(|| SqlError::fatal("53300", "sorry, too many clients already"))?;
     let interrupt = registration.interrupt.clone();
     let session = server.backend.connect(login, interrupt.clone()).await?;
+    stream.set_memory_pool(session.memory_pool().as_ref());
     let is_draining = server.is_draining.subscribe();
     let mut connection = Connection::new(stream, session, interrupt, is_draining, &server.settings);
     connection

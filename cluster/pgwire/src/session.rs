@@ -34,7 +34,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pyralog_types::{Datum, TimeZone};
+use pyralog_types::{Datum, MemoryPool, TimeZone};
 use tokio::sync::Notify;
 
 use crate::copy::CopyFormat;
@@ -91,6 +91,11 @@ pub trait Session: Send + 'static {
     type Statement: Send + Sync + 'static;
     /// Rows of an executed statement that are still to be fetched.
     type Cursor: Send + 'static;
+
+    /// Returns the pool from which the connection takes the memory of large messages, parameters and rows.
+    fn memory_pool(&self) -> Option<MemoryPool> {
+        None
+    }
 
     /// Records that a message of the client has arrived. Its statements must see all transactions that were
     /// committed before now.

@@ -24,7 +24,7 @@ pub struct Settings {
     /// Bounds of memory and connections.
     pub limits: Limits,
     /// Time from connecting to the end of authentication. Too low: clients on slow networks
-    /// fail. Too high: connections that never authenticate keep others out.
+    /// fail. Too high: connections that never authenticate keep their sockets.
     pub startup_timeout: Duration,
     /// Time without a message of the client, outside of a transaction block, after which the
     /// server closes the connection. Clients may set a shorter one.
@@ -86,8 +86,8 @@ impl std::fmt::Debug for Authentication {
 /// Bounds of what clients can make the server use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Sessions at a time. Twice as many connections may be open, so that cancel requests and
-    /// logins get through. Too low: applications run out of connections. Too high: sessions
+    /// Sessions at a time. As many further connections may be open for cancel requests and
+    /// logins. Too low: applications run out of connections. Too high: sessions
     /// take more memory than there is.
     pub session_count_max: usize,
     /// Sessions at a time of one IPv4 address or one /64 network of IPv6.

@@ -9,15 +9,18 @@ use std::fmt;
 use std::io;
 use std::time::Duration;
 
-use bytes::{Buf as _, BytesMut};
+use bytes::BytesMut;
 use pgwire::error::PgWireError;
 use pgwire::messages::{
     DecodeContext, PgWireBackendMessage, PgWireFrontendMessage, ProtocolVersion,
 };
 use pgwire::tokio::server::MaybeTls;
+use pyralog_types::size::{row_bytes, text_bytes};
+use pyralog_types::{Datum, MemoryPool};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::error::SqlError;
+use crate::memory::{LARGE_BYTES_MIN, Reservation, convert};
 use crate::value::to_str;
 
 /// Length of the header: type and length.
@@ -31,6 +34,8 @@ const READ_BYTES: usize = 16 * 1024;
 const WRITE_BYTES: usize = 32 * 1024;
 /// Capacity of an empty buffer that is kept for the next message.
 const KEPT_BYTES_MAX: usize = 128 * 1024;
+/// Copies of a message that exist while its buffer doubles.
+const BUFFER_COPIES: usize = 3;
 
 /// Failure of a command.
 #[derive(Debug)]
@@ -80,8 +85,12 @@ pub(crate) struct MessageStream {
     transport: MaybeTls,
     received: BytesMut,
     unsent: BytesMut,
-    /// Message that is too long: its type, and the number of bytes still to be discarded.
-    discarded: Option<(u8, usize)>,
+    /// Memory of a large message, until the next one is decoded.
+    received_memory: Reservation,
+    /// Memory of a large row, until it is sent.
+    unsent_memory: Reservation,
+    /// Refused message, with the number of its bytes that are still to be discarded.
+    discarded: Option<(Received, usize)>,
     context: DecodeContext,
     is_authenticated: bool,
     message_bytes_max: usize,
@@ -102,6 +111,8 @@ impl MessageStream {
             transport,
             received: BytesMut::new(),
             unsent: BytesMut::new(),
+            received_memory: Reservation::default(),
+            unsent_memory: Reservation::default(),
             discarded: None,
             context,
             is_authenticated: false,
@@ -118,6 +129,12 @@ impl MessageStream {
     /// Accepts commands from now on.
     pub(crate) fn set_authenticated(&mut self) {
         self.is_authenticated = true;
+    }
+
+    /// Takes the memory of large messages from a pool from now on.
+    pub(crate) fn set_memory_pool(&mut self, pool: Option<&MemoryPool>) {
+        self.received_memory = Reservation::new(pool);
+        self.unsent_memory = Reservation::new(pool);
     }
 
     /// Returns the maximum length of a type of message; `None` for unknown types.
@@ -146,22 +163,17 @@ impl MessageStream {
 
     /// Returns the next message of the buffer, if it is complete.
     pub(crate) fn decode(&mut self) -> Result<Option<Received>, SqlError> {
-        if let Some((message_type, left)) = self.discarded {
-            let count = left.min(self.received.len());
-            self.received.advance(count);
-            self.discarded = Some((message_type, left - count));
-            if count < left {
-                return Ok(None);
-            }
-            self.discarded = None;
-            let message = format!(
-                "message is longer than {} bytes",
-                self.length_max(message_type).unwrap_or(0)
-            );
-            return Ok(Some(Received::Invalid {
-                message_type,
-                error: SqlError::new("54000", message),
-            }));
+        if let Some((_, left)) = &mut self.discarded {
+            let count = self.received.len().min(*left);
+            // A copy frees the memory of the discarded part.
+            self.received = BytesMut::from(&self.received[count..]);
+            self.received_memory.release();
+            *left -= count;
+            let complete = self.discarded.take_if(|(_, left)| *left == 0);
+            return Ok(complete.map(|(refused, _)| refused));
+        }
+        if self.received.len() < LARGE_BYTES_MIN {
+            self.received_memory.release();
         }
         let Some((header, _)) = self.received.split_first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
@@ -175,18 +187,34 @@ impl MessageStream {
             .ok()
             .filter(|length| *length >= 4)
             .ok_or_else(|| SqlError::fatal("08P01", "invalid message length"))?;
-        if length > length_max {
-            self.received.advance(HEADER_BYTES);
-            self.discarded = Some((message_type, length + 1 - HEADER_BYTES));
+        let admitted = if length > length_max {
+            Err(SqlError::new(
+                "54000",
+                format!("message is longer than {length_max} bytes"),
+            ))
+        } else if self.received.len().min(length) >= LARGE_BYTES_MIN {
+            // With the announced length, a message that cannot fit is refused before its buffer has grown.
+            self.received_memory.resize(BUFFER_COPIES * length)
+        } else {
+            Ok(())
+        };
+        if let Err(error) = admitted {
+            self.discarded = Some((
+                Received::Invalid {
+                    message_type,
+                    error,
+                },
+                length + 1,
+            ));
             return self.decode();
         }
         if self.received.len() <= length {
             return Ok(None);
         }
         let mut message = self.received.split_to(length + 1);
-        if self.received.is_empty() && length > KEPT_BYTES_MAX {
-            // Otherwise, the empty buffer keeps the memory of the message.
-            self.received = BytesMut::new();
+        if length > KEPT_BYTES_MAX {
+            // Otherwise, the rest of the buffer keeps the memory of the message.
+            self.received = BytesMut::from(&self.received[..]);
         }
         let decoded = check_strings(message_type, &message[HEADER_BYTES..]).and_then(|()| {
             PgWireFrontendMessage::decode(&mut message, &self.context)
@@ -217,6 +245,28 @@ impl MessageStream {
         &mut self.unsent
     }
 
+    /// Adds the message of a row, which `write` encodes.
+    pub(crate) fn put_row(
+        &mut self,
+        row: &[Datum],
+        row_bytes_max: usize,
+        write: impl FnOnce(&mut BytesMut) -> Result<(), SqlError>,
+    ) -> Result<(), SqlError> {
+        let bytes = row_bytes(row);
+        convert(bytes, || {
+            if bytes >= LARGE_BYTES_MIN {
+                let mut length = 0;
+                for datum in row {
+                    if length < row_bytes_max {
+                        length = text_bytes(datum).saturating_add(length).min(row_bytes_max);
+                    }
+                }
+                self.unsent_memory.resize(BUFFER_COPIES * length)?;
+            }
+            write(&mut self.unsent)
+        })
+    }
+
     /// Writes the buffer out if it is large.
     pub(crate) async fn flush_if_large(&mut self) -> Result<(), Failure> {
         if self.unsent.len() >= WRITE_BYTES {
@@ -239,6 +289,7 @@ impl MessageStream {
         if self.unsent.capacity() > KEPT_BYTES_MAX {
             self.unsent = BytesMut::new();
         }
+        self.unsent_memory.release();
         tokio::time::timeout(self.write_timeout, self.transport.flush())
             .await
             .map_err(io::Error::from)??;

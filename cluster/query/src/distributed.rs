@@ -31,10 +31,10 @@ use pyralog_sql::columnar::{JoinKind, PlanNode, Relation};
 use pyralog_types::storage::KeyRange;
 use tokio::time::{Instant, timeout_at};
 
+use crate::budget::Budget;
 use crate::cache::CachedSnapshot;
 use crate::error::Failure;
 use crate::estimate::Estimator;
-use crate::expression::Canceled;
 use crate::key_ranges::split_range;
 use crate::physical::{Plan, Planner};
 use crate::scan::Rows;
@@ -190,7 +190,7 @@ impl Planner<'_> {
             distribution,
             snapshot: Arc::clone(self.snapshot),
             thread_count: self.thread_count,
-            canceled: self.canceled.clone(),
+            budget: self.budget.clone(),
         }));
         let plan =
             StreamingTableExec::try_new(schema, vec![Arc::new(gather)], None, [], false, None)?;
@@ -249,7 +249,7 @@ struct Tasks {
     distribution: Arc<Distribution>,
     snapshot: Arc<CachedSnapshot>,
     thread_count: usize,
-    canceled: Canceled,
+    budget: Budget,
 }
 
 type Batches = BoxStream<'static, Result<RecordBatch, DataFusionError>>;
@@ -264,7 +264,7 @@ impl Tasks {
             snapshot: &self.snapshot,
             estimator: Estimator::new(&self.snapshot),
             thread_count: self.thread_count,
-            canceled: self.canceled.clone(),
+            budget: self.budget.clone(),
             distribution: None,
         };
         let plan = planner.plan(self.by_member[index].relation.clone(), Vec::new())?;

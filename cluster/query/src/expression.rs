@@ -6,7 +6,6 @@
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch,
@@ -19,16 +18,15 @@ use datafusion_common::Result;
 use datafusion_expr::ColumnarValue;
 use datafusion_physical_expr::PhysicalExpr;
 use datafusion_physical_expr::expressions::Column;
-use pyralog_sql::columnar::{
-    Arithmetic, DECIMAL_DIGITS_MAX, Kind, Operation, RowEvaluator, Scalar,
-};
+use pyralog_sql::columnar::{Arithmetic, DECIMAL_DIGITS_MAX, Kind, Operation, Scalar};
 use pyralog_sql::expression::Comparison;
-use pyralog_sql::query::datum_bytes;
 use pyralog_types::Datum;
+use pyralog_types::size::datum_bytes;
 
+use crate::budget::Budget;
 use crate::decimal::{checked_decimals, decimals, scaled};
 use crate::error::Failure;
-use crate::like::LikePattern;
+use crate::like::{LikePattern, PATTERN_BYTES_MAX};
 use crate::values::{Builder, data_type, datum, repeat};
 
 type Outcome = Result<ArrayRef, Failure>;
@@ -37,26 +35,7 @@ type Outcome = Result<ArrayRef, Failure>;
 pub(crate) struct Computed {
     scalar: Scalar,
     children: Vec<Arc<dyn PhysicalExpr>>,
-    canceled: Canceled,
-}
-
-/// Flag that ends a query. DataFusion asks for it only between batches, and a join may compute many
-/// before it returns the next one.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Canceled(Arc<AtomicBool>);
-
-impl Canceled {
-    pub(crate) fn set(&self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-
-    /// Returns an error if the query is canceled. Nobody receives it.
-    pub(crate) fn check(&self) -> Result<(), Failure> {
-        if self.0.load(Ordering::Relaxed) {
-            return Err(Failure::Unsupported);
-        }
-        Ok(())
-    }
+    budget: Budget,
 }
 
 /// Maximum size of the values of an expression in a batch. Too low: queries with long texts run in the
@@ -73,7 +52,7 @@ impl Computed {
     pub(crate) fn physical(
         mut scalar: Scalar,
         schema: &Schema,
-        canceled: &Canceled,
+        budget: &Budget,
     ) -> Arc<dyn PhysicalExpr> {
         if let Operation::Column(column) = scalar.operation {
             return to_column(column, schema);
@@ -88,11 +67,11 @@ impl Computed {
         });
         let children = used.iter().map(|column| to_column(*column, schema));
         let children = children.collect();
-        let canceled = canceled.clone();
+        let budget = budget.clone();
         Arc::new(Self {
             scalar,
             children,
-            canceled,
+            budget,
         })
     }
 }
@@ -168,14 +147,14 @@ impl PhysicalExpr for Computed {
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
-        self.canceled.check()?;
+        self.budget.check()?;
         let length = batch.num_rows();
         let columns = self.children.iter();
         let columns = columns.map(|child| child.evaluate(batch)?.into_array(length));
         let columns = Columns {
             arrays: columns.collect::<Result<_>>()?,
             length,
-            canceled: self.canceled.clone(),
+            budget: self.budget.clone(),
         };
         Ok(ColumnarValue::Array(columns.evaluate(&self.scalar)?))
     }
@@ -191,7 +170,7 @@ impl PhysicalExpr for Computed {
         Ok(Arc::new(Self {
             scalar: self.scalar.clone(),
             children,
-            canceled: self.canceled.clone(),
+            budget: self.budget.clone(),
         }))
     }
 
@@ -204,7 +183,7 @@ impl PhysicalExpr for Computed {
 struct Columns {
     arrays: Vec<ArrayRef>,
     length: usize,
-    canceled: Canceled,
+    budget: Budget,
 }
 
 /// Operand of an operation: a column, or one value for all rows.
@@ -226,7 +205,13 @@ impl Columns {
     fn evaluate(&self, scalar: &Scalar) -> Outcome {
         Ok(match &scalar.operation {
             Operation::Column(column) => Arc::clone(&self.arrays[*column]),
-            Operation::Constant(datum) => repeat(datum, &scalar.kind, self.length)?,
+            Operation::Constant(datum) => {
+                if datum_bytes(datum).saturating_mul(self.length) > ARRAY_BYTES_MAX {
+                    return Err(Failure::Unsupported);
+                }
+                self.budget
+                    .track(repeat(datum, &scalar.kind, self.length)?)?
+            }
             Operation::Compare(comparison, operands) => {
                 Arc::new(self.compare(*comparison, operands)?)
             }
@@ -247,23 +232,30 @@ impl Columns {
             }
             Operation::Case(branches, otherwise) => self.case(branches, otherwise, &scalar.kind)?,
             Operation::Like(operand, pattern) => {
+                if pattern.len() > PATTERN_BYTES_MAX {
+                    return Err(Failure::Unsupported);
+                }
                 let pattern = LikePattern::new(pattern);
                 let values = self.evaluate(operand)?;
                 let values = values.as_string_view();
-                let matches = values
-                    .iter()
-                    .map(|text| text.map(|text| pattern.matches(text)));
-                Arc::new(matches.collect::<BooleanArray>())
+                let matches = values.iter().map(|text| {
+                    self.budget.check()?;
+                    match text {
+                        Some(text) if pattern.is_slow_for(text) => Err(Failure::Unsupported),
+                        _ => Ok(text.map(|text| pattern.matches(text))),
+                    }
+                });
+                Arc::new(matches.collect::<Result<BooleanArray, Failure>>()?)
             }
             Operation::Row(expression, arguments) => {
                 let arrays = arguments.iter().map(|argument| self.evaluate(argument));
                 let arrays = arrays.collect::<Result<Vec<_>, _>>()?;
-                let evaluator = RowEvaluator::default();
+                let evaluator = self.budget.row_evaluator();
                 let mut builder = Builder::new(&scalar.kind, self.length);
                 let mut row = vec![Datum::Null; arguments.len()];
                 let mut bytes = 0;
                 for index in 0..self.length {
-                    self.canceled.check()?;
+                    self.budget.check()?;
                     for ((value, array), argument) in row.iter_mut().zip(&arrays).zip(arguments) {
                         *value = datum(&**array, index, &argument.kind)?;
                     }
@@ -274,7 +266,7 @@ impl Columns {
                     }
                     builder.push(&value)?;
                 }
-                builder.finish()
+                self.budget.track(builder.finish())?
             }
         })
     }
@@ -331,7 +323,7 @@ impl Columns {
         Ok(Self {
             arrays: arrays.collect::<Result<_, _>>()?,
             length: selection.true_count(),
-            canceled: self.canceled.clone(),
+            budget: self.budget.clone(),
         })
     }
 

@@ -20,6 +20,7 @@
 //! - The engine has threads of its own, so large reads leave those of the sessions alone.
 
 mod arrow_rows;
+mod budget;
 mod cache;
 mod decimal;
 mod distributed;
@@ -50,21 +51,22 @@ use arrow::array::RecordBatch;
 use datafusion_execution::TaskContext;
 use datafusion_execution::config::SessionConfig;
 use datafusion_execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
-use datafusion_execution::memory_pool::FairSpillPool;
 use datafusion_execution::runtime_env::RuntimeEnvBuilder;
 use datafusion_physical_plan::execute_stream;
 use futures::TryStreamExt;
 use pyralog_primitives::LeafCount;
 use pyralog_sql::columnar::{Kind, Relation, RowSource};
-use pyralog_types::{Datum, SqlError};
+use pyralog_sql::query::Limits;
+use pyralog_types::size::{datum_bytes, row_bytes};
+use pyralog_types::{Datum, PoolShare, SqlError};
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 pub use self::arrow_rows::{ArrowRows, NoArrowValue};
+use self::budget::{Budget, OperatorPool};
 pub use self::distributed::{Distribution, QueryWorkers, TASK_RESULT_BYTES_MAX, TaskCounts};
 pub use self::error::Failure;
-use self::expression::Canceled;
 pub use self::scan::Rows;
 use crate::cache::{CachedSnapshot, ColumnCache};
 use crate::distributed::encode_batches;
@@ -100,6 +102,8 @@ pub struct Options {
     /// Maximum size of the column cache. Too low: queries read the rows from the storage, which takes ten
     /// times as long. Too high: the node runs out of memory.
     pub cache_bytes_max: usize,
+    /// Limits of the expressions that the row engine evaluates. All memory of a query counts towards their pool.
+    pub limits: Limits,
     /// Directory of the files. It is emptied when the engine starts.
     pub spill_dir: PathBuf,
 }
@@ -114,6 +118,7 @@ impl Options {
             result_bytes_max: 64 << 20,
             spill_bytes_max: 4 << 30,
             cache_bytes_max: 256 << 20,
+            limits: Limits::default(),
             spill_dir,
         }
     }
@@ -180,15 +185,15 @@ impl QueryEngine {
         let permit = Arc::clone(&self.permits).try_acquire_owned();
         let permit = permit.map_err(|_| Failure::Unsupported)?;
         let (sender, receiver) = sync_channel(1);
-        let canceled = Canceled::default();
-        let own_canceled = canceled.clone();
+        let budget = Budget::new(&options.limits);
+        let own_budget = budget.clone();
         let runtime = self.runtime.as_ref().ok_or(Failure::Unsupported)?;
         let task = runtime.spawn(async move {
             let _permit = permit;
             let snapshot = Arc::new(cache.open(&rows));
             let batches = async {
                 let relation = optimize(relation, &snapshot)?;
-                collect(relation, &snapshot, &options, own_canceled, distribution).await
+                collect(relation, &snapshot, &options, own_budget, distribution).await
             };
             // Nobody receives the result of a canceled query.
             let _ = sender.send(batches.await);
@@ -201,12 +206,12 @@ impl QueryEngine {
                 Err(RecvTimeoutError::Timeout) => {}
             }
             if let Err(error) = check() {
-                canceled.set();
+                budget.cancel();
                 task.abort();
                 return Err(Failure::Canceled(error));
             }
         };
-        to_rows(batches, &kinds)
+        to_rows(batches, &kinds, budget.share(), check)
     }
 
     /// Runs the task of a distributed query on the rows as they were at a version, and returns its encoded result.
@@ -226,15 +231,15 @@ impl QueryEngine {
         let permit = Arc::clone(&self.task_permits).try_acquire_owned();
         let permit = permit.map_err(|_| Failure::Unsupported)?;
         let runtime = self.runtime.as_ref().ok_or(Failure::Unsupported)?;
-        let guard = CancelOnDrop(Canceled::default());
-        let canceled = guard.0.clone();
+        let guard = CancelOnDrop(Budget::new(&options.limits));
+        let budget = guard.0.clone();
         // Dropping the set aborts the task.
         let mut task = JoinSet::new();
         let run = async move {
             let _permit = permit;
             let snapshot = Arc::new(cache.open_at(&rows, version)?);
             let schema = values::schema(&relation.columns);
-            let batches = collect(relation, &snapshot, &options, canceled, None).await?;
+            let batches = collect(relation, &snapshot, &options, budget, None).await?;
             encode_batches(&schema, batches)
         };
         task.spawn_on(run, runtime.handle());
@@ -243,11 +248,11 @@ impl QueryEngine {
     }
 }
 
-struct CancelOnDrop(Canceled);
+struct CancelOnDrop(Budget);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        self.0.set();
+        self.0.cancel();
     }
 }
 
@@ -276,14 +281,14 @@ async fn collect(
     relation: Relation,
     snapshot: &Arc<CachedSnapshot>,
     options: &Options,
-    canceled: Canceled,
+    budget: Budget,
     distribution: Option<Arc<Distribution>>,
 ) -> Result<Vec<RecordBatch>, Failure> {
     let mut planner = Planner {
         snapshot,
         estimator: Estimator::new(snapshot),
         thread_count: options.thread_count,
-        canceled,
+        budget: budget.clone(),
         distribution,
     };
     let plan = planner.plan(relation, Vec::new())?;
@@ -293,7 +298,10 @@ async fn collect(
         ]))
         .with_max_temp_directory_size(options.spill_bytes_max);
     let runtime = RuntimeEnvBuilder::new()
-        .with_memory_pool(Arc::new(FairSpillPool::new(options.memory_bytes_max)))
+        .with_memory_pool(Arc::new(OperatorPool::new(
+            options.memory_bytes_max,
+            &budget,
+        )))
         .with_disk_manager_builder(disk)
         .build_arc()?;
     let config = SessionConfig::new().with_target_partitions(options.thread_count);
@@ -301,10 +309,10 @@ async fn collect(
         .with_session_config(config)
         .with_runtime(runtime);
     let mut stream = execute_stream(plan, Arc::new(context))?;
-    let (mut batches, mut bytes) = (Vec::new(), 0);
+    let (mut batches, mut memory) = (Vec::new(), budget.share());
     while let Some(batch) = stream.try_next().await? {
-        bytes += batch.get_array_memory_size();
-        if bytes > options.result_bytes_max {
+        memory.grow(batch.get_array_memory_size())?;
+        if memory.bytes() > options.result_bytes_max {
             return Err(Failure::Unsupported);
         }
         batches.push(batch);
@@ -313,14 +321,30 @@ async fn collect(
 }
 
 /// Checks all values, and returns the rows one by one.
-fn to_rows(batches: Vec<RecordBatch>, kinds: &[Kind]) -> Result<RowSource, Failure> {
+fn to_rows(
+    batches: Vec<RecordBatch>,
+    kinds: &[Kind],
+    mut memory: PoolShare,
+    check: &mut dyn FnMut() -> Result<(), SqlError>,
+) -> Result<RowSource, Failure> {
     let mut rows = Vec::new();
     for batch in batches {
+        check().map_err(Failure::Canceled)?;
         for row in 0..batch.num_rows() {
             let columns = batch.columns().iter().zip(kinds);
             let values = columns.map(|(array, kind)| values::datum(&**array, row, kind));
-            rows.push(values.collect::<Result<Vec<Datum>, _>>()?);
+            let mut decoded = Vec::with_capacity(kinds.len());
+            for value in values {
+                let value = value?;
+                memory.grow(datum_bytes(&value))?;
+                decoded.push(value);
+            }
+            memory.grow(2 * size_of::<Vec<Datum>>())?;
+            rows.push(decoded);
         }
     }
-    Ok(Box::new(rows.into_iter()))
+    Ok(Box::new(
+        rows.into_iter()
+            .inspect(move |row| memory.shrink(row_bytes(row))),
+    ))
 }

@@ -2,6 +2,11 @@
 
 use memchr::memmem::Finder;
 
+/// Maximum length of a pattern, and of a text for a pattern with `_`, whose time is the product of both. Too low:
+/// queries run in the row engine. Too high: cancellation is late.
+pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
+const TEXT_BYTES_MAX: usize = 64 << 10;
+
 /// Pattern without escapes, split at each `%`.
 pub(crate) struct LikePattern {
     parts: Vec<Segment>,
@@ -29,6 +34,11 @@ impl LikePattern {
             parts: pattern.split('%').map(Segment::new).collect(),
             has_any_character: pattern.contains('_'),
         }
+    }
+
+    /// Reports whether a match may take too long to go without a cancellation check.
+    pub(crate) fn is_slow_for(&self, text: &str) -> bool {
+        self.has_any_character && text.len() > TEXT_BYTES_MAX
     }
 
     /// Reports whether the whole text matches.

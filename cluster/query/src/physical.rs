@@ -30,12 +30,13 @@ use pyralog_sql::columnar::{
     AggregateFunction, Join, JoinKind, Operation, PlanNode, Relation, Scalar, SortColumn,
 };
 
+use crate::budget::Budget;
 use crate::cache::CachedSnapshot;
 use crate::distributed::Distribution;
 use crate::dynamic_filter::{ColumnFilter, DynamicFilter, collect_build_keys, is_supported};
 use crate::error::Failure;
 use crate::estimate::Estimator;
-use crate::expression::{Canceled, Computed, to_column};
+use crate::expression::{Computed, to_column};
 use crate::scan::ScanStream;
 use crate::sum::CheckedSum;
 use crate::values::{data_type, schema};
@@ -55,7 +56,7 @@ pub(crate) struct Planner<'r> {
     pub(crate) snapshot: &'r Arc<CachedSnapshot>,
     pub(crate) estimator: Estimator<'r>,
     pub(crate) thread_count: usize,
-    pub(crate) canceled: Canceled,
+    pub(crate) budget: Budget,
     /// Other members that may run parts of the query.
     pub(crate) distribution: Option<Arc<Distribution>>,
 }
@@ -157,7 +158,7 @@ impl Planner<'_> {
                     filters,
                     self.snapshot,
                     self.thread_count,
-                    &self.canceled,
+                    &self.budget,
                 )?;
                 let schema = schema(&kinds);
                 let scan = StreamingTableExec::try_new(schema, streams, None, [], false, None)?;
@@ -165,7 +166,7 @@ impl Planner<'_> {
             }
             PlanNode::Filter { input, condition } => {
                 let input = self.plan(*input, filters)?;
-                let condition = Computed::physical(condition, &input.schema(), &self.canceled);
+                let condition = Computed::physical(condition, &input.schema(), &self.budget);
                 Arc::new(FilterExec::try_new(condition, input)?)
             }
             PlanNode::Project { input, expressions } => {
@@ -178,7 +179,7 @@ impl Planner<'_> {
                 let input = self.plan(*input, filters.collect())?;
                 let schema = input.schema();
                 let expressions = expressions.into_iter().enumerate().map(|(index, own)| {
-                    let expression = Computed::physical(own, &schema, &self.canceled);
+                    let expression = Computed::physical(own, &schema, &self.budget);
                     (expression, format!("c{index}"))
                 });
                 Arc::new(ProjectionExec::try_new(
@@ -302,7 +303,7 @@ impl Planner<'_> {
         let Some(condition) = condition else {
             return Ok(Arc::new(pairs));
         };
-        let condition = Computed::physical(condition, &pairs.schema(), &self.canceled);
+        let condition = Computed::physical(condition, &pairs.schema(), &self.budget);
         Ok(Arc::new(FilterExec::try_new(condition, Arc::new(pairs))?))
     }
 
@@ -376,7 +377,7 @@ impl Planner<'_> {
             .map(|&(one, two)| (to_column(one, &left_schema), to_column(two, &right_schema)))
             .unzip();
         let filter = condition
-            .map(|own| join_filter(own, &left_schema, &right_schema, is_swapped, &self.canceled));
+            .map(|own| join_filter(own, &left_schema, &right_schema, is_swapped, &self.budget));
         let (build, build_keys, probe, probe_keys) = if is_swapped {
             (right, right_keys, left, left_keys)
         } else {
@@ -429,7 +430,7 @@ fn join_filter(
     left: &SchemaRef,
     right: &SchemaRef,
     is_swapped: bool,
-    canceled: &Canceled,
+    budget: &Budget,
 ) -> JoinFilter {
     let width = left.fields().len();
     let mut used = Vec::new();
@@ -458,7 +459,7 @@ fn join_filter(
         ColumnIndex { index, side }
     });
     let indices = indices.collect();
-    let condition = Computed::physical(condition, &schema, canceled);
+    let condition = Computed::physical(condition, &schema, budget);
     JoinFilter::new(condition, indices, schema)
 }
 

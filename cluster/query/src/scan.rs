@@ -16,10 +16,10 @@ use datafusion_physical_plan::streaming::PartitionStream;
 use pyralog_sql::columnar::{Kind, TableScan};
 use pyralog_types::storage::{KeyRange, Storage};
 
+use crate::budget::Budget;
 use crate::cache::{CachedRows, CachedSnapshot, ScanRange};
 use crate::dynamic_filter::ColumnFilter;
 use crate::error::Failure;
-use crate::expression::Canceled;
 use crate::key_ranges::split_scan_range;
 use crate::row_builder::{Arrays, RowBuilder, with_prefetched_columns};
 use crate::values::schema;
@@ -49,7 +49,7 @@ struct Scan {
     schema: SchemaRef,
     snapshot: Arc<CachedSnapshot>,
     parts: Mutex<VecDeque<ScanRange>>,
-    canceled: Canceled,
+    budget: Budget,
 }
 
 impl fmt::Debug for ScanStream {
@@ -65,7 +65,7 @@ impl ScanStream {
         filters: Vec<ColumnFilter>,
         snapshot: &Arc<CachedSnapshot>,
         thread_count: usize,
-        canceled: &Canceled,
+        budget: &Budget,
     ) -> Result<Vec<Arc<dyn PartitionStream>>, Failure> {
         let columns = scan.columns.iter();
         let kinds: Vec<_> = columns
@@ -90,7 +90,7 @@ impl ScanStream {
             schema: schema(&kinds),
             snapshot: Arc::clone(snapshot),
             parts: Mutex::new(parts),
-            canceled: canceled.clone(),
+            budget: budget.clone(),
         });
         let stream = || Arc::new(Self(Arc::clone(&scan))) as Arc<dyn PartitionStream>;
         Ok((0..thread_count).map(|_| stream()).collect())
@@ -206,7 +206,7 @@ impl Reader {
     fn next(&mut self) -> Result<Option<RecordBatch>, Failure> {
         let scan = Arc::clone(&self.scan);
         loop {
-            scan.canceled.check()?;
+            scan.budget.check()?;
             let Some((row_count, arrays)) = self.ready.pop_front() else {
                 let Some(ScanRange { range, cached }) = self.next_part() else {
                     return Ok(None);
@@ -258,7 +258,7 @@ impl Reader {
                 bytes += rows.bytes;
                 let start = std::mem::replace(&mut start, key.to_vec());
                 chunks.push((start, rows));
-                result = scan.canceled.check();
+                result = scan.budget.check();
                 if chunks.len() == BATCHES_PER_SCAN || bytes > SCAN_BYTES_MAX || result.is_err() {
                     is_complete = false;
                     return ControlFlow::Break(());
@@ -316,7 +316,7 @@ impl Reader {
                 self.current = Some(ScanRange { range, cached });
                 break;
             }
-            scan.canceled.check()?;
+            scan.budget.check()?;
             next = match self.next_part() {
                 Some(ScanRange {
                     range,

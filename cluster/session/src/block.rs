@@ -65,6 +65,7 @@ impl ClientSession {
 
     /// Executes a statement, and returns the first value of its first row.
     async fn run_query(&mut self, syntax: &Syntax) -> Result<Option<Datum>, SqlError> {
+        self.pause().await?;
         let statement = self.prepare_syntax(syntax.clone(), Vec::new())?;
         let Execution::Rows { mut cursor, .. } = self.dispatch(&statement, Vec::new()).await?
         else {
@@ -82,6 +83,13 @@ impl ClientSession {
             if batch.is_last {
                 return Ok(first);
             }
+            self.pause().await?;
         }
+    }
+
+    /// Lets other tasks run between short steps, and fails if the statement is canceled.
+    async fn pause(&mut self) -> Result<(), SqlError> {
+        tokio::task::yield_now().await;
+        self.client.interrupt.check()
     }
 }

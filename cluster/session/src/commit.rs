@@ -13,7 +13,6 @@ use pyralog_types::command::{Command, ErasedContent, TableId};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
-use crate::kind::Topology;
 use crate::notifications::collect_notifications;
 use crate::session::ClientSession;
 use crate::settings::SIGN_TREE_HEAD;
@@ -66,12 +65,11 @@ impl ClientSession {
         }
         let has_changes = !self.begin().writes.is_empty();
         let is_large = self.begin().writes.bytes() >= LARGE_COMMIT_BYTES;
-        let committed =
-            if is_large && matches!(self.client.database.kind().topology(), Topology::Cluster(_)) {
-                block_in_place(|| Handle::current().block_on(self.commit_changes()))
-            } else {
-                self.commit_changes().await
-            };
+        let committed = if is_large {
+            block_in_place(|| Handle::current().block_on(self.commit_changes()))
+        } else {
+            self.commit_changes().await
+        };
         let has_erased = committed
             .as_ref()
             .is_ok_and(|committed| committed.has_erased);

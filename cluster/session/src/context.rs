@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
 use pyralog_catalog::SystemTables;
@@ -14,8 +15,8 @@ use pyralog_sql::{
     ConnectedClient, Environment, LockStrength, LockWait, Session as _, SettingInfo, SystemCatalog,
     SystemRelation, TransactionModes,
 };
-use pyralog_types::{Datum, SqlError, SqlState, Text, TimeZone, Timestamp};
-use tokio::task::block_in_place;
+use pyralog_types::{Datum, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
+use tokio::task::{JoinSet, block_in_place};
 
 use crate::changes;
 use crate::database::{Database, now, read_error};
@@ -31,6 +32,15 @@ use crate::shared;
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
 /// wait. Too high: long statements take longer.
 const HAND_OVER_TIME: Duration = Duration::from_micros(100);
+/// Maximum wait for proof that another thread runs tasks. Too low: on a busy machine, a statement keeps the last
+/// worker. Too high: statements stall while the runtime has no thread left.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(100);
+/// Steps outside of the budget of an execution after which a statement counts as long. Too low: short statements
+/// hand over their thread. Too high: other sessions wait.
+const STEPS_BETWEEN_CHECKS: u32 = 1_024;
+/// Memory of a plan for each byte of its text. Too low: many uses of a long view fill the memory. Too high: queries
+/// over many views fail.
+const PLAN_BYTES_PER_TEXT_BYTE: usize = 32;
 
 /// Identity of a session.
 pub(crate) struct Client {
@@ -74,6 +84,9 @@ pub(crate) struct Context<'a> {
     pub(crate) channel_commands: RefCell<&'a mut Vec<ChannelCommand>>,
     /// Number of cancellation checks of the statement.
     pub(crate) check_count: Cell<u32>,
+    pub(crate) step_count: Cell<u32>,
+    /// Memory for the plans of stored texts, such as views.
+    pub(crate) binding_memory: RefCell<Option<PoolShare>>,
     pub(crate) modes: TransactionModes,
 }
 
@@ -142,8 +155,32 @@ impl Context<'_> {
         let count = self.check_count.get().saturating_add(1);
         self.check_count.set(count);
         if count.is_power_of_two() {
-            block_in_place(|| std::thread::sleep(HAND_OVER_TIME));
+            block_in_place(|| {
+                let (sender, receiver) = sync_channel(1);
+                // Dropping the set aborts the task.
+                let mut probe = JoinSet::new();
+                probe.spawn(async move { sender.send(()) });
+                std::thread::sleep(HAND_OVER_TIME);
+                let _ = receiver.recv_timeout(HAND_OVER_TIMEOUT);
+            });
         }
+    }
+
+    /// Waits for a number of seconds, or until the statement is canceled: `pg_sleep`.
+    fn sleep(&self, arguments: &[Datum]) -> Result<Datum, SqlError> {
+        if self.catalog.is_shared {
+            return Err(SqlError::unsupported("pg_sleep in a shared database"));
+        }
+        if let [Datum::Float8(seconds)] = arguments
+            && *seconds > 0.0
+        {
+            let duration = Duration::try_from_secs_f64(*seconds).unwrap_or(Duration::MAX);
+            let canceled = tokio::time::timeout(duration, self.client.interrupt.requested());
+            if let Ok(error) = wait_blocking(canceled) {
+                return Err(SqlError::new(SqlState::QUERY_CANCELED, error.message()));
+            }
+        }
+        Ok(void())
     }
 
     /// Takes an advisory lock, and waits for it if `wait` says so. Returns whether it has it.
@@ -371,6 +408,22 @@ impl pyralog_sql::Session for Context<'_> {
         Ok(())
     }
 
+    fn charge_binding(&self, text: &str) -> Result<(), SqlError> {
+        let mut memory = self.binding_memory.borrow_mut();
+        let memory = memory.get_or_insert_with(|| self.client.database.memory().share());
+        memory.grow(text.len() * PLAN_BYTES_PER_TEXT_BYTE)
+    }
+
+    fn count_step(&self) -> Result<(), SqlError> {
+        let count = self.step_count.get().wrapping_add(1);
+        self.step_count.set(count);
+        // A step may be long, so each one looks at the interrupt.
+        if count.is_multiple_of(STEPS_BETWEEN_CHECKS) || self.client.interrupt.check().is_err() {
+            self.check_canceled()?;
+        }
+        Ok(())
+    }
+
     fn check_canceled(&self) -> Result<(), SqlError> {
         self.hand_over_tasks();
         let checked = self.client.interrupt.check();
@@ -483,6 +536,7 @@ impl SystemCatalog for Context<'_> {
                         .with_hint(hint),
                 );
             }
+            "pg_sleep" => return self.sleep(arguments),
             "prove_row" => return self.prove_row(arguments),
             "publish_key" => return self.publish_key(),
             "anchor" => return self.anchor(),

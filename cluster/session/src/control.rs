@@ -7,12 +7,12 @@ use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
 use pyralog_pgwire::{Oid, SqlError, TypeInfo};
 use pyralog_sql::catalog::Name;
 use pyralog_sql::ddl::discard_temporary;
-use pyralog_sql::query::datum_bytes;
 use pyralog_sql::write::{Savepoint, lock_tables, set_constraints};
 use pyralog_sql::{
     CursorMove, DiscardTarget, LockStrength, SessionCommand, Syntax, TableLockMode,
     TransactionModes, parse_statements,
 };
+use pyralog_types::size::datum_bytes;
 use pyralog_types::storage::EmptyStorage;
 use pyralog_types::{Datum, Text};
 
@@ -625,6 +625,7 @@ impl ClientSession {
                     });
                 };
                 let mut found = Vec::new();
+                let mut memory = self.client.database.memory().share();
                 let (mut row_count, mut bytes) = (0, 0);
                 while row_count < count {
                     let batch = self.fetch_rows(&mut declared.cursor, count - row_count)?;
@@ -635,6 +636,7 @@ impl ClientSession {
                         return Err(SqlError::new("53400", message));
                     }
                     if !is_move {
+                        memory.grow(crate::cursor::rows_bytes(&batch.rows))?;
                         found.extend(batch.rows);
                     }
                     if batch.is_last {
@@ -647,7 +649,7 @@ impl ClientSession {
                     return Ok(Execution::Complete(tag));
                 }
                 Ok(Execution::Rows {
-                    cursor: Cursor::ready(found),
+                    cursor: Cursor::reserved(found, memory),
                     tag: CommandTag::with_rows("FETCH", row_count as u64),
                 })
             }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use pyralog_sql::catalog::Catalog;
 use pyralog_sql::query::{Portal, ResultColumn};
 use pyralog_sql::write::WriteSet;
-use pyralog_types::Datum;
+use pyralog_types::size::row_bytes;
+use pyralog_types::{Datum, PoolShare};
 
 use crate::database::Snapshot;
 use crate::large_read::Candidate;
@@ -24,7 +25,10 @@ pub(crate) enum CursorRows {
     /// Rows of a query that runs while the client fetches them.
     Query(Box<OpenQuery>),
     /// Rows in memory.
-    Ready(std::vec::IntoIter<Vec<Datum>>),
+    Ready {
+        rows: std::vec::IntoIter<Vec<Datum>>,
+        _memory: Option<PoolShare>,
+    },
 }
 
 /// Query in progress with everything that it reads.
@@ -36,6 +40,8 @@ pub(crate) struct OpenQuery {
     /// Changes of the transaction when the query began; `None` if there were none.
     pub(crate) writes: Option<Arc<WriteSet>>,
     pub(crate) portal: Portal,
+    /// Memory of the values of the last batch that were converted to text.
+    pub(crate) text_memory: PoolShare,
     /// Set until the first rows are there, if another engine may run the query.
     pub(crate) candidate: Option<Candidate>,
     pub(crate) columns: Arc<[ResultColumn]>,
@@ -43,6 +49,23 @@ pub(crate) struct OpenQuery {
 
 impl Cursor {
     pub(crate) fn ready(rows: Vec<Vec<Datum>>) -> Self {
-        Self(CursorRows::Ready(rows.into_iter()))
+        Self(CursorRows::Ready {
+            rows: rows.into_iter(),
+            _memory: None,
+        })
     }
+
+    /// Keeps rows with their share of the memory pool.
+    pub(crate) fn reserved(rows: Vec<Vec<Datum>>, memory: PoolShare) -> Self {
+        Self(CursorRows::Ready {
+            rows: rows.into_iter(),
+            _memory: Some(memory),
+        })
+    }
+}
+
+/// Returns the memory of rows, with their unused capacity.
+pub(crate) fn rows_bytes(rows: &[Vec<Datum>]) -> usize {
+    let slack = |row: &Vec<Datum>| (row.capacity() - row.len() + 1) * size_of::<Datum>();
+    rows.iter().map(|row| row_bytes(row) + slack(row)).sum()
 }

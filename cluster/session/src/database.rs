@@ -26,13 +26,13 @@ use pyralog_pyramid::{
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::catalog::{Catalog, Name};
-use pyralog_sql::query::{Limits, MemoryPool};
+use pyralog_sql::query::Limits;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
 };
 use pyralog_types::storage::StorageError;
-use pyralog_types::{SqlError, SqlState, Timestamp};
+use pyralog_types::{MemoryPool, SqlError, SqlState, Timestamp};
 use tokio::task::block_in_place;
 use tracing::warn;
 
@@ -43,7 +43,7 @@ use crate::disk::{DiskAlarm, disk_full};
 use crate::external::{DatabaseRows, ExternalTables};
 use crate::kind::{DatabaseKind, Local, Replicated, Topology};
 use crate::leader::{Gateway, LeaderService, PeerNotification};
-use crate::memory::{column_cache_bytes, large_read_bytes, new_pool};
+use crate::memory::{large_read_options, new_pool, statement_limits};
 use crate::monitor::{Monitor, Observer};
 use crate::notifications::Notifications;
 use crate::session::ClientSession;
@@ -327,16 +327,8 @@ impl Database {
     /// Returns the engine for large reads; `None` if it cannot be started.
     pub(crate) fn query_engine(&self) -> Option<&QueryEngine> {
         let local = &self.local().0;
-        let start = || {
-            let options = pyralog_query::Options::new(local.spill_dir.clone());
-            let memory_bytes_max = options.memory_bytes_max.max(large_read_bytes());
-            QueryEngine::new(pyralog_query::Options {
-                memory_bytes_max,
-                cache_bytes_max: column_cache_bytes(),
-                ..options
-            })
-            .ok()
-        };
+        let start =
+            || QueryEngine::new(large_read_options(&local.memory, local.spill_dir.clone())).ok();
         local.query_engine.get_or_init(start).as_ref()
     }
 
@@ -371,15 +363,12 @@ impl Database {
 
     /// Returns the memory that all sessions share.
     pub(crate) fn memory(&self) -> &MemoryPool {
-        &self.0.memory
+        &self.local().0.memory
     }
 
     /// Returns the limits of a statement.
     pub(crate) fn limits(&self) -> Limits {
-        Limits {
-            pool: Some(self.0.memory.clone()),
-            ..Limits::default()
-        }
+        statement_limits(self.memory())
     }
 
     pub(crate) fn topology(&self) -> Topology<'_> {

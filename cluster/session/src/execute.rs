@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use pyralog_pgwire::SqlError;
 use pyralog_pgwire::session::{Batch, CommandTag, Execution, SessionEvent};
-use pyralog_sql::query::{Prepared as PreparedQuery, datum_bytes};
+use pyralog_sql::query::Prepared as PreparedQuery;
 use pyralog_sql::{SessionCommand, StatementKind, Syntax};
+use pyralog_types::size::row_bytes;
 use pyralog_types::storage::{EmptyStorage, Storage};
 use pyralog_types::{Datum, SqlState};
 
 use crate::copy::copy_format;
-use crate::cursor::{Cursor, CursorRows, OpenQuery};
+use crate::cursor::{Cursor, CursorRows, OpenQuery, rows_bytes};
 use crate::database::Snapshot;
 use crate::large_read::Candidate;
 use crate::statement::Statement;
@@ -124,12 +125,19 @@ impl ClientSession {
                 if bound.statement.columns().is_none() {
                     return Ok(Execution::Complete(tag));
                 }
+                let mut memory = self
+                    .client
+                    .database
+                    .memory()
+                    .reserve(rows_bytes(&result.rows))?;
                 self.with_environment(&bound.catalog, &snapshot.rows, |environment, _| {
                     let mut rows = result.rows.iter_mut();
-                    rows.try_for_each(|row| convert_row(row, &bound.columns, environment))
+                    rows.try_for_each(|row| {
+                        convert_row(row, &bound.columns, &mut memory, environment)
+                    })
                 })?;
                 Ok(Execution::Rows {
-                    cursor: Cursor::ready(result.rows),
+                    cursor: Cursor::reserved(result.rows, memory),
                     tag,
                 })
             }
@@ -152,6 +160,7 @@ impl ClientSession {
             limits.work_units = candidate.first_work_units();
         }
         let catalog = self.catalog(&snapshot);
+        let text_memory = self.client.database.memory().share();
         let transaction = self.begin();
         let writes = &transaction.writes;
         OpenQuery {
@@ -160,6 +169,7 @@ impl ClientSession {
             catalog,
             writes: writes.has_own_rows().then(|| Arc::clone(writes)),
             portal: query.open(parameters, limits),
+            text_memory,
             candidate,
             columns: query.columns().into(),
         }
@@ -172,7 +182,7 @@ impl ClientSession {
         row_count_max: usize,
     ) -> Result<Batch, SqlError> {
         let query = match &mut cursor.0 {
-            CursorRows::Ready(rows) => {
+            CursorRows::Ready { rows, .. } => {
                 return Ok(Batch {
                     rows: rows.by_ref().take(row_count_max).collect(),
                     is_last: rows.len() == 0,
@@ -224,8 +234,10 @@ impl ClientSession {
             writes,
             portal,
             columns,
+            text_memory,
             ..
         } = query;
+        text_memory.resize(0)?;
         let merged = writes.as_ref().map(|writes| writes.over(&snapshot.rows));
         let storage: &dyn Storage = match &merged {
             Some(merged) => merged,
@@ -240,8 +252,8 @@ impl ClientSession {
                         is_last: true,
                     });
                 };
-                convert_row(&mut row, columns, environment)?;
-                bytes += row.iter().map(datum_bytes).sum::<usize>();
+                convert_row(&mut row, columns, text_memory, environment)?;
+                bytes += row_bytes(&row);
                 rows.push(row);
             }
             Ok(Batch {

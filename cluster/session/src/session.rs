@@ -17,9 +17,11 @@ use pyralog_pgwire::{Interrupt, Oid, Severity, SqlError};
 use pyralog_sql::catalog::{Catalog, Name, Role};
 use pyralog_sql::ddl::add_temporary;
 use pyralog_sql::write::{RecordedStorage, WriteSet};
-use pyralog_sql::{ConnectedClient, Environment, IsolationLevel, Syntax, parse_statements};
+use pyralog_sql::{
+    ConnectedClient, Environment, IsolationLevel, Syntax, parse_statements, parse_statements_in,
+};
 use pyralog_types::storage::Storage;
-use pyralog_types::{Datum, TimeZone};
+use pyralog_types::{Datum, MemoryPool, TimeZone};
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
@@ -36,8 +38,8 @@ use crate::statement::Statement;
 use crate::transaction::Transaction;
 use crate::write::Input;
 
-/// Length up to which a text is parsed without a hand-over to another thread. Too low: hand-overs
-/// take more time than parsing. Too high: other sessions wait.
+/// Length up to which a text is parsed without a hand-over to another thread, and outside of the memory pool.
+/// Too low: hand-overs take more time than parsing. Too high: other sessions wait.
 const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// SQL session of one connection.
@@ -267,6 +269,8 @@ impl ClientSession {
             numbers: RefCell::new(&mut self.numbers),
             channel_commands: RefCell::new(&mut self.channel_commands),
             check_count: Cell::new(0),
+            step_count: Cell::new(0),
+            binding_memory: RefCell::default(),
             modes: modes.unwrap_or_default(),
         };
         let environment = Environment {
@@ -308,6 +312,10 @@ impl pyralog_pgwire::Session for ClientSession {
     type Statement = Statement;
     type Cursor = ClientCursor;
 
+    fn memory_pool(&self) -> Option<MemoryPool> {
+        Some(self.client.database.memory().clone())
+    }
+
     fn on_message(&mut self) {
         self.is_caught_up = false;
     }
@@ -325,7 +333,7 @@ impl pyralog_pgwire::Session for ClientSession {
         self.running = None;
         self.text = excerpt(sql);
         let parsed = if sql.len() > SHORT_TEXT_BYTES_MAX {
-            block_in_place(|| parse_statements(sql))
+            block_in_place(|| parse_statements_in(sql, self.client.database.memory()))
         } else {
             parse_statements(sql)
         };

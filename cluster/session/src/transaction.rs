@@ -101,7 +101,9 @@ impl Transaction {
             fixed_snapshot: None,
             has_snapshot: false,
             writes: temporary.unwrap_or_else(|| {
-                let writes = WriteSet::new(database.origin().clone(), CHANGES_BYTES_MAX);
+                // The commit copies the changes outside of the pool.
+                let bytes_max = CHANGES_BYTES_MAX.min(database.memory().limit() / 2);
+                let writes = WriteSet::new(database.origin().clone(), bytes_max);
                 Arc::new(writes.with_pool(database.memory()))
             }),
             reads: ReadSet::default(),

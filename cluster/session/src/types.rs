@@ -5,7 +5,8 @@ use pyralog_pgwire::{Oid, TypeInfo};
 use pyralog_sql::catalog::{Catalog, ObjectId};
 use pyralog_sql::query::ResultColumn;
 use pyralog_sql::{Environment, SqlType, TypeModifier};
-use pyralog_types::{ColumnType, Datum, SqlError, Text};
+use pyralog_types::size::text_bytes;
+use pyralog_types::{ColumnType, Datum, PoolShare, SqlError, Text};
 
 const TEXT: Oid = Oid(25);
 
@@ -120,15 +121,20 @@ pub(crate) fn columns(columns: &[ResultColumn], catalog: &Catalog) -> Vec<Column
     columns.collect()
 }
 
-/// Converts the values of a row to the types of [`columns`].
+/// Converts the values of a row to the types of [`columns`], and adds the new texts to `memory`.
 pub(crate) fn convert_row(
     row: &mut [Datum],
     columns: &[ResultColumn],
+    memory: &mut PoolShare,
     environment: &Environment<'_>,
 ) -> Result<(), SqlError> {
     for (datum, column) in row.iter_mut().zip(columns) {
         if is_sent_as_text(&column.sql_type) && !datum.is_null() {
+            // The texts of the fields, the buffer of the whole, and the value.
+            let bytes = text_bytes(datum);
+            memory.grow(bytes.saturating_mul(4))?;
             let text = column.text(datum, environment)?;
+            memory.shrink(3 * bytes);
             let text = Text::new(text).expect("texts of values contain no NUL");
             *datum = Datum::Text(text);
         }

@@ -17,6 +17,7 @@
 pub(crate) mod bind;
 mod coerce;
 pub(crate) mod convert;
+mod cost;
 mod evaluate;
 mod functions;
 mod privilege;

@@ -37,7 +37,7 @@ pub use pyralog_parser::ast::{
     IsolationLevel, LockStrength, LockWait, SessionCommand, Syntax, TableLockMode,
     TransactionModes,
 };
-pub use pyralog_parser::{find_parameter, parse_statements};
+pub use pyralog_parser::{find_parameter, parse_statements, parse_statements_in};
 pub use session::{
     ConnectedClient, Environment, NoSystemRelations, Session, SettingInfo, SystemCatalog,
     SystemRelation, VirtualRelation, VirtualRows,

@@ -26,6 +26,7 @@ mod bind;
 mod budget;
 mod execute;
 mod explain;
+mod intermediates;
 mod key_ranges;
 mod memory_storage;
 mod optimize;
@@ -39,8 +40,9 @@ pub(crate) use self::bind::{
     BoundQuery, CHANGE_COLUMN_COUNT, Context, CteScope, OutputColumn, ResolvedNames, bind_columns,
     bind_subquery, history_table_mut, output_name, project_sets, resolve_names, table_columns,
 };
-pub(crate) use self::budget::PoolShare;
-pub use self::budget::{Limits, MemoryPool, datum_bytes};
+pub use self::budget::Limits;
+pub(crate) use self::budget::{BYTES_PER_UNIT, Reservation};
+pub(crate) use self::execute::sort_by;
 pub(crate) use self::explain::{ExplainOptions, Explainer, Node};
 pub(crate) use self::key_ranges::key_ranges;
 pub use self::memory_storage::MemoryStorage;

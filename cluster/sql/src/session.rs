@@ -151,6 +151,12 @@ pub trait Session {
         Ok(())
     }
 
+    /// Counts a short step that no budget of an execution covers, such as binding an expression or looking up a name.
+    /// After many of them, it checks for cancellation.
+    fn count_step(&self) -> Result<(), SqlError> {
+        Ok(())
+    }
+
     /// Counts the work of binding a view or an expression of the catalogue. An error ends the statement.
     fn charge_binding(&self, _text: &str) -> Result<(), SqlError> {
         Ok(())

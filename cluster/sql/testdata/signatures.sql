@@ -63,7 +63,7 @@ insert into wanted select unnest(string_to_array(
     ' pg_my_temp_schema pg_notify pg_opclass_is_visible pg_operator_is_visible pg_opfamily_is_visible'
     ' pg_options_to_table pg_partition_ancestors pg_postmaster_start_time pg_relation_is_publishable'
     ' pg_stat_get_numscans pg_tablespace_size pg_terminate_backend'
-    ' pg_relation_is_updatable pg_relation_size pg_sequence_last_value pg_size_pretty'
+    ' pg_relation_is_updatable pg_relation_size pg_sequence_last_value pg_size_pretty pg_sleep'
     ' pg_statistics_obj_is_visible pg_table_is_visible pg_table_size pg_tablespace_location'
     ' pg_total_relation_size pg_try_advisory_lock pg_try_advisory_lock_shared'
     ' pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared pg_ts_config_is_visible'

@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 
 pub(crate) use self::text::parse_array;
 use crate::datum::Datum;
+use crate::size::{container_bytes, datum_bytes};
 
 /// Maximum number of dimensions, as in PostgreSQL.
 pub(crate) const DIMENSION_COUNT_MAX: usize = 6;
@@ -15,6 +16,7 @@ pub(crate) const DIMENSION_COUNT_MAX: usize = 6;
 pub struct Array {
     dimensions: Vec<Dimension>,
     elements: Vec<Datum>,
+    bytes: usize,
 }
 
 /// Dimension of an array.
@@ -70,10 +72,20 @@ impl Array {
         {
             return Err(ArrayError::LowerBound);
         }
-        Ok(Self {
+        Ok(Self::from_valid_parts(dimensions, elements))
+    }
+
+    fn from_valid_parts(dimensions: Vec<Dimension>, mut elements: Vec<Datum>) -> Self {
+        elements.shrink_to_fit();
+        Self {
+            bytes: container_bytes(elements.iter().map(datum_bytes)),
             dimensions,
             elements,
-        })
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Creates an array with one dimension and indexes from 1.
@@ -99,10 +111,8 @@ impl Array {
 
     /// Returns the array with changed elements.
     pub fn try_map<E>(&self, change: impl Fn(&Datum) -> Result<Datum, E>) -> Result<Self, E> {
-        Ok(Self {
-            dimensions: self.dimensions.clone(),
-            elements: self.elements.iter().map(change).collect::<Result<_, E>>()?,
-        })
+        let elements = self.elements.iter().map(change).collect::<Result<_, E>>()?;
+        Ok(Self::from_valid_parts(self.dimensions.clone(), elements))
     }
 }
 

@@ -29,6 +29,11 @@ impl Text {
         }
     }
 
+    /// Returns the number of clones that share the characters.
+    pub fn clone_count(&self) -> usize {
+        Arc::strong_count(&self.0)
+    }
+
     /// Applies `varchar(n)`: removes excess spaces and refuses other excess characters.
     pub(crate) fn fit(self, limit: CharacterLimit) -> Result<Self, InputError> {
         let Some(kept) = cut(&self, limit.get()) else {

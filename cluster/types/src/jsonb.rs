@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use crate::character::Text;
 use crate::numeric::Numeric;
+use crate::size::{container_bytes, entry_bytes, jsonb_bytes};
 
 /// Maximum number of nested arrays and objects. Too low: valid documents are refused. Too
 /// high: functions that visit a value overflow the stack.
@@ -49,6 +50,7 @@ struct Container<Item> {
     items: Vec<Item>,
     /// Number of nested containers, this one included.
     depth: u16,
+    bytes: usize,
 }
 
 /// Error for a value with more than [`JSONB_DEPTH_MAX`] nested arrays and objects.
@@ -70,9 +72,19 @@ impl JsonbNumber {
 
 impl JsonbArray {
     /// Creates an array.
-    pub fn new(items: Vec<Jsonb>) -> Result<Self, JsonbTooDeep> {
+    pub fn new(mut items: Vec<Jsonb>) -> Result<Self, JsonbTooDeep> {
         let depth = depth_around(items.iter())?;
-        Ok(Self(Arc::new(Container { items, depth })))
+        items.shrink_to_fit();
+        let bytes = container_bytes(items.iter().map(jsonb_bytes));
+        Ok(Self(Arc::new(Container {
+            items,
+            depth,
+            bytes,
+        })))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.bytes
     }
 
     /// Returns the items.
@@ -89,10 +101,17 @@ impl JsonbObject {
         entries.sort_by(|(one, _), (two, _)| compare_stored_keys(one, two));
         entries.dedup_by(|(one, _), (two, _)| one == two);
         let depth = depth_around(entries.iter().map(|(_, value)| value))?;
+        entries.shrink_to_fit();
+        let bytes = container_bytes(entries.iter().map(|(key, value)| entry_bytes(key, value)));
         Ok(Self(Arc::new(Container {
             items: entries,
             depth,
+            bytes,
         })))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.bytes
     }
 
     /// Returns the keys with their values, sorted by the length of the key, then by its bytes.

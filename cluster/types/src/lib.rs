@@ -47,9 +47,11 @@ mod input;
 mod integer;
 mod jsonb;
 mod key;
+mod memory;
 mod modifier;
 mod name;
 mod numeric;
+pub mod size;
 mod sql_error;
 pub mod storage;
 mod uuid;
@@ -74,6 +76,7 @@ pub use key::{
     ColumnOrder, IndexId, KeyBuilder, KeyError, KeyLayout, cell_text, key_column_text, parse_cell,
     prefix_end, scalar_type, split_key_column,
 };
+pub use memory::{MemoryPool, PoolShare};
 pub use modifier::{CharacterLimit, IntervalModifier, NumericModifier, SecondsPrecision};
 pub use name::{NAME_BYTES_MAX, Name, NameError, ObjectName};
 pub use numeric::{

@@ -10,10 +10,11 @@ mod functions;
 mod text;
 mod variance;
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use num_bigint::BigInt;
+use num_bigint::{BigInt, BigUint, Sign};
 
 pub use self::arithmetic::DivisionError;
 pub(crate) use self::digits::Digits;
@@ -136,6 +137,20 @@ impl Numeric {
             .map_err(|NumericOverflow| overflow)
     }
 
+    /// Returns a finite number as an integer and the power of ten by which it is multiplied.
+    fn to_coefficient(&self) -> Option<(Cow<'_, BigInt>, i64)> {
+        match &self.0 {
+            Repr::Small { unscaled, scale } => {
+                Some((Cow::Owned(unscaled.get().into()), -i64::from(*scale)))
+            }
+            Repr::Large(large) => Some((
+                Cow::Borrowed(&large.coefficient),
+                i64::from(large.zeros) - i64::from(large.scale),
+            )),
+            _ => None,
+        }
+    }
+
     fn rank(&self) -> u8 {
         match self.0 {
             Repr::NegativeInfinity => 0,
@@ -160,11 +175,29 @@ impl Ord for Numeric {
         {
             return unscaled.cmp(&other);
         }
-        match (Digits::of(self), Digits::of(other)) {
-            (Some(one), Some(two)) => one.cmp(&two),
-            _ => self.rank().cmp(&other.rank()),
-        }
+        let (Some(one), Some(two)) = (self.to_coefficient(), other.to_coefficient()) else {
+            return self.rank().cmp(&other.rank());
+        };
+        let sign = one.0.sign();
+        sign.cmp(&two.0.sign()).then_with(|| match sign {
+            Sign::NoSign => Ordering::Equal,
+            Sign::Plus => compare_scaled(one.0.magnitude(), one.1 - two.1, two.0.magnitude()),
+            Sign::Minus => compare_scaled(two.0.magnitude(), two.1 - one.1, one.0.magnitude()),
+        })
     }
+}
+
+/// Compares `one × 10^exponent` with `two`, which are both positive. Their lengths usually decide.
+fn compare_scaled(one: &BigUint, exponent: i64, two: &BigUint) -> Ordering {
+    let Ok(zeros) = u32::try_from(exponent) else {
+        return compare_scaled(two, -exponent, one).reverse();
+    };
+    // A decimal digit has 3.321928 bits.
+    let bits = one.bits() + u64::from(zeros) * 3_321_928 / 1_000_000;
+    if bits.abs_diff(two.bits()) > 2 {
+        return bits.cmp(&two.bits());
+    }
+    (one * BigUint::from(10_u32).pow(zeros)).cmp(two)
 }
 
 impl PartialOrd for Numeric {

@@ -265,12 +265,26 @@ sql_states! {
     DATA_CORRUPTED = "XX001";
 }
 
+/// Maximum length of a message or detail, which may quote a value. Too low: lists of objects are cut. Too high:
+/// errors that clients do not read fill the memory.
+const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+fn shorten(message: String) -> String {
+    if message.len() <= MESSAGE_BYTES_MAX {
+        return message;
+    }
+    format!(
+        "{}...",
+        &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]
+    )
+}
+
 impl SqlError {
     /// Creates an error.
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
         Self(Box::new(Fields {
             state,
-            message: message.into(),
+            message: shorten(message.into()),
             detail: None,
             hint: None,
             object: ErrorObject::default(),
@@ -281,7 +295,7 @@ impl SqlError {
     /// Adds a line with more facts.
     #[must_use]
     pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
-        self.0.detail = Some(detail.into());
+        self.0.detail = Some(shorten(detail.into()));
         self
     }
 

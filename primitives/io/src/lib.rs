@@ -4,4 +4,5 @@ pub mod exit;
 pub mod file;
 pub mod listener;
 pub mod lock;
+pub mod memory;
 pub mod text;

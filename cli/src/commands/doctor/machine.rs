@@ -1,6 +1,5 @@
 //! Checks of the machine: disk, memory, open files, ports and clock.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::Path;
@@ -8,6 +7,7 @@ use std::path::Path;
 use pyralog_chain::memory_min;
 use pyralog_config::Settings;
 use pyralog_genesis::{ConsensusKind, Parameters, format_time};
+use pyralog_io::memory::memory_limit;
 use rustix::fs::{Access, access, statvfs};
 use rustix::process::{Resource, getrlimit};
 
@@ -140,28 +140,13 @@ fn check_memory(settings: &Settings, limits: &mut Section<'_>) {
         .chain(database)
         .map(|budget| budget.get() / MIB)
         .sum();
-    if let Some(memory) = memory_bytes()
-        .map(|bytes| bytes / MIB)
-        .filter(|memory| *memory < needed)
-    {
+    let memory = memory_limit() as u64 / MIB;
+    if memory < needed {
         let problem =
             format!("the memory budgets add up to {needed} MiB, but the machine has {memory} MiB");
         let remedy = "lower store.cache, database.cache, ledger.memory_max, mempool.bytes_max or rpc.unsent_bytes_max";
         limits.warn("low_memory", problem, remedy);
     }
-}
-
-/// Returns the memory of the machine, or the lower limit of a container.
-fn memory_bytes() -> Option<u64> {
-    let info = fs::read_to_string("/proc/meminfo").ok()?;
-    let total = info
-        .lines()
-        .find_map(|line| line.strip_prefix("MemTotal:"))?;
-    let kibibytes: u64 = total.split_whitespace().next()?.parse().ok()?;
-    let limit = fs::read_to_string("/sys/fs/cgroup/memory.max")
-        .ok()
-        .and_then(|text| text.trim().parse().ok());
-    Some((kibibytes * 1024).min(limit.unwrap_or(u64::MAX)))
 }
 
 fn check_ports(settings: &Settings, has_network: bool, ports: &mut Section<'_>) {

@@ -1,6 +1,6 @@
 //! Statements.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use pyralog_types::Name;
 
@@ -16,6 +16,8 @@ pub struct Syntax {
     pub text: Option<Arc<str>>,
     /// Databases that qualify names. Each must be the current one.
     pub databases: Vec<Name>,
+    /// Share of a memory pool, which lasts as long as any statement of the text.
+    pub memory: Option<Arc<Mutex<pyralog_types::PoolShare>>>,
 }
 
 /// Kinds of statements.

@@ -5,6 +5,7 @@
 
 use pgwire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
+use pyralog_types::size::parsed_bytes;
 use tokio::time::Instant;
 
 use super::rows::{BATCH_ROWS_MAX, ResultColumns, write_message};
@@ -12,6 +13,7 @@ use super::{Connection, reach, supervise, unexpected_end};
 use crate::copy::{CopyFormat, CopyReader, CopyWriter};
 use crate::error::SqlError;
 use crate::interrupt::Cause;
+use crate::memory::{DECODING_COPIES, Reservation, convert, is_container};
 use crate::session::{Column, CommandTag, Session};
 use crate::stream::{Failure, Received};
 
@@ -34,6 +36,7 @@ impl<S: Session> Connection<'_, S> {
                 code, count, codes,
             )))?;
         self.stream.flush().await?;
+        let has_containers = columns.iter().any(|column| is_container(&column.type_info));
         let mut reader = CopyReader::new(
             table,
             columns,
@@ -42,6 +45,9 @@ impl<S: Session> Connection<'_, S> {
             self.limits.row_bytes_max,
         );
         let batch_bytes = COPY_BATCH_BYTES.min(self.limits.row_bytes_max);
+        // Size of the values in the pieces that the reader holds.
+        let mut unread_bytes = 0;
+        let mut memory = Reservation::new(self.session.memory_pool().as_ref());
         loop {
             let received = tokio::select! {
                 biased;
@@ -57,8 +63,16 @@ impl<S: Session> Connection<'_, S> {
                 Received::Invalid { error, .. } => return Err(error.into()),
                 Received::Closed => return Err(unexpected_end()),
             };
+            let mut piece_bytes = 0;
             let is_last = match message {
                 PgWireFrontendMessage::CopyData(copied) => {
+                    piece_bytes = if has_containers {
+                        parsed_bytes(&copied.data)
+                    } else {
+                        copied.data.len()
+                    };
+                    unread_bytes += piece_bytes;
+                    memory.resize(DECODING_COPIES * unread_bytes)?;
                     reader.push(&copied.data);
                     false
                 }
@@ -78,10 +92,15 @@ impl<S: Session> Connection<'_, S> {
                 continue;
             }
             loop {
-                let rows = reader.read_rows(BATCH_ROWS_MAX, is_last)?;
+                let rows = convert(reader.unread_bytes(), || {
+                    reader.read_rows(BATCH_ROWS_MAX, is_last)
+                })?;
                 if rows.is_empty() {
                     break;
                 }
+                // At most a part of the last piece remains after these rows.
+                unread_bytes = piece_bytes;
+                self.interrupt.check()?;
                 let write = self.session.write_copy(rows);
                 supervise(&self.interrupt, deadline, write).await?;
                 self.put_events()?;
@@ -120,9 +139,12 @@ impl<S: Session> Connection<'_, S> {
                 .fetch(&mut cursor, columns.len(), BATCH_ROWS_MAX, deadline)
                 .await?;
             for row in &batch.rows {
-                write_message(self.stream.buffer(), b'd', |out| match format {
-                    CopyFormat::Binary => binary.write_row(row, out, self.limits.row_bytes_max),
-                    _ => writer.write_row(row, out),
+                let bytes_max = self.limits.row_bytes_max;
+                self.stream.put_row(row, bytes_max, |out| {
+                    write_message(out, b'd', |out| match format {
+                        CopyFormat::Binary => binary.write_row(row, out, bytes_max),
+                        _ => writer.write_row(row, out),
+                    })
                 })?;
                 self.stream.flush_if_large().await?;
                 row_count += 1;

@@ -20,10 +20,15 @@ use tokio::time::Instant;
 use super::rows::{ResultColumns, parse_formats};
 use super::{Connection, supervise};
 use crate::error::SqlError;
+use crate::memory::{DECODING_COPIES, Reservation, convert, decoded_bytes};
 use crate::session::{Column, CommandTag, Execution, Prepared, Session, TransactionStatus};
 use crate::stream::Failure;
 use crate::type_info::{Oid, TypeInfo};
 use crate::value::{Format, decode_binary, decode_text};
+
+/// Size up to which the parameters of a portal take no share of the pool. Too low: ordinary statements are slower.
+/// Too high: many portals take memory that nobody counts.
+const UNRESERVED_BYTES_MAX: usize = 256;
 
 /// Statement with its parameters, and how far it was executed.
 pub(super) struct Portal<S: Session> {
@@ -31,6 +36,7 @@ pub(super) struct Portal<S: Session> {
     statement: Option<Arc<Prepared<S::Statement>>>,
     result_formats: Vec<i16>,
     state: PortalState<S::Cursor>,
+    _parameter_memory: Reservation,
 }
 
 enum PortalState<Cursor> {
@@ -126,6 +132,16 @@ impl<S: Session> Connection<'_, S> {
         let time_zone = self.session.time_zone();
         let codes = &bind.parameter_format_codes;
         let formats = parse_formats(codes, types.len(), "parameters")?;
+        let values = bind.parameters.iter().zip(types);
+        let sizes = values.map(|(value, type_info)| {
+            decoded_bytes(value.as_deref().unwrap_or_default(), type_info)
+        });
+        let size: usize = sizes.sum();
+        let mut memory = Reservation::default();
+        if size > UNRESERVED_BYTES_MAX {
+            memory = Reservation::new(self.session.memory_pool().as_ref());
+            memory.resize(DECODING_COPIES * size)?;
+        }
         let parameters = bind
             .parameters
             .iter()
@@ -135,8 +151,9 @@ impl<S: Session> Connection<'_, S> {
                 let value = value.as_deref();
                 decode_parameter(value, type_info, format, &time_zone)
                     .map_err(|error| error.with_context(format!("parameter ${}", index + 1)))
-            })
-            .collect::<Result<_, SqlError>>()?;
+            });
+        let parameters = convert(size, || parameters.collect::<Result<_, SqlError>>())?;
+        memory.resize(size)?;
         if let Some(statement) = &statement {
             // Checks the formats before the statement runs.
             let formats = &bind.result_column_format_codes;
@@ -146,6 +163,7 @@ impl<S: Session> Connection<'_, S> {
             statement,
             result_formats: bind.result_column_format_codes,
             state: PortalState::Bound(parameters),
+            _parameter_memory: memory,
         };
         self.portals.insert(name, portal, bytes);
         self.stream

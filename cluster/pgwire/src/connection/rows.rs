@@ -191,8 +191,9 @@ impl<S: Session> Connection<'_, S> {
             let column_count = columns.columns.len();
             let batch = self.fetch(cursor, column_count, left, deadline).await?;
             for row in &batch.rows {
-                write_message(self.stream.buffer(), b'D', |out| {
-                    columns.write_row(row, out, self.limits.row_bytes_max)
+                let bytes_max = self.limits.row_bytes_max;
+                self.stream.put_row(row, bytes_max, |out| {
+                    write_message(out, b'D', |out| columns.write_row(row, out, bytes_max))
                 })?;
                 self.stream.flush_if_large().await?;
                 row_count += 1;

@@ -7,7 +7,7 @@ use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::response::EmptyQueryResponse;
 
 use super::rows::ResultColumns;
-use super::{Connection, supervise};
+use super::{Connection, deadline_after, supervise};
 use crate::error::SqlError;
 use crate::session::{Execution, Session};
 use crate::stream::Failure;
@@ -32,7 +32,10 @@ impl<S: Session> Connection<'_, S> {
             ));
         }
         for syntax in statements {
-            let deadline = self.begin()?;
+            // Each statement has its own timeout, but a cancel request is for all of them.
+            self.interrupt.clear_timeout();
+            self.interrupt.check()?;
+            let deadline = deadline_after(self.session.timeouts().statement);
             let prepare = self.session.prepare(syntax, &[]);
             let prepared = supervise(&self.interrupt, deadline, prepare).await;
             let has_parameters = match &prepared {
@@ -82,6 +85,10 @@ impl<S: Session> Connection<'_, S> {
                 supervise(&self.interrupt, deadline, commit).await?;
             }
             self.put_complete(tag)?;
+            if left > 0 {
+                self.stream.flush_if_large().await?;
+                tokio::task::consume_budget().await;
+            }
         }
         Ok(())
     }

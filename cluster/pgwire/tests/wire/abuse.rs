@@ -240,3 +240,21 @@ async fn idle_connections_are_closed() {
     client.send(b"Q\0\0\0\x10SER").await;
     assert_eq!(code(&client.receive().await.unwrap()), "57P05");
 }
+
+#[tokio::test]
+async fn silent_connections_do_not_block_logins() {
+    let server = server_with_limits(|settings| {
+        settings.limits.session_count_max = 2;
+        settings.startup_timeout = Duration::from_hours(1);
+    })
+    .await;
+    let before = server.connect().await;
+    let mut silent = Vec::new();
+    for _ in 0..50 {
+        silent.push(RawClient::open(server.address).await);
+    }
+    for client in [before, within(server.connect()).await] {
+        client.simple_query("SERIES 1").await.unwrap();
+    }
+    assert_eq!(silent[0].receive().await, None);
+}

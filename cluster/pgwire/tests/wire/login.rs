@@ -114,7 +114,7 @@ async fn connections_are_limited() {
     let (first, _second) = (server.connect().await, server.connect().await);
     let error = server.connect_as(&server.config()).await.unwrap_err();
     assert_eq!(error.code().unwrap().code(), "53300");
-    // Silent connections take the other two places until the timeout.
+    // Silent connections end at the timeout.
     let mut silent = [
         RawClient::open(server.address).await,
         RawClient::open(server.address).await,

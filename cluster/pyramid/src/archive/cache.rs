@@ -10,7 +10,8 @@ use pyralog_archive::ArchivedVersion;
 
 use super::rows::Stub;
 
-/// Memory for decoded files. Too low: scans read files several times. Too high: less memory for queries.
+/// Memory for decoded files, unless the process has less than 32 times as much. Too low: scans read files several
+/// times. Too high: less memory for queries.
 const CACHE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Windows of files, of which the least recently used ones are dropped.
@@ -36,7 +37,7 @@ impl Default for FileCache {
         Self {
             windows: BTreeMap::new(),
             bytes: 0,
-            bytes_max: CACHE_BYTES_MAX,
+            bytes_max: CACHE_BYTES_MAX.min(pyralog_io::memory::memory_limit() / 32),
             use_count: 0,
         }
     }

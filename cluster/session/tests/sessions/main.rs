@@ -15,6 +15,7 @@ mod external;
 mod history;
 mod hostile;
 mod isolation;
+mod limits;
 mod login;
 mod monitor;
 mod privileges;

@@ -1,9 +1,10 @@
 //! Expressions that the row engine evaluates for each row.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use pyralog_types::storage::EmptyStorage;
-use pyralog_types::{Datum, SqlError, Timestamp};
+use pyralog_types::{Datum, SqlError, SqlState, Timestamp};
 
 use super::Unsupported;
 use super::kind::Kind;
@@ -24,12 +25,27 @@ pub struct RowExpression {
 /// Evaluator of row expressions for a batch of rows.
 pub struct RowEvaluator {
     run: Run,
+    session: CancelableSession,
 }
 
-/// Session for expressions that use none.
-struct NoSession;
+/// Session that only has a flag for cancellation.
+struct CancelableSession(Arc<AtomicBool>);
 
-impl Session for NoSession {
+impl Session for CancelableSession {
+    fn check_canceled(&self) -> Result<(), SqlError> {
+        if self.0.load(Ordering::Relaxed) {
+            return Err(SqlError::new(
+                SqlState::QUERY_CANCELED,
+                "the query is canceled",
+            ));
+        }
+        Ok(())
+    }
+
+    fn count_step(&self) -> Result<(), SqlError> {
+        self.check_canceled()
+    }
+
     fn transaction_time(&self) -> Timestamp {
         Timestamp::new(0).expect("1970 is in range")
     }
@@ -95,7 +111,7 @@ impl RowExpression {
             catalog: &CATALOG,
             search_path: &SEARCH_PATH,
             storage: &EmptyStorage,
-            session: &NoSession,
+            session: &evaluator.session,
             system: &NoSystemRelations,
         };
         let evaluator = Evaluator {
@@ -110,10 +126,12 @@ impl RowExpression {
     }
 }
 
-impl Default for RowEvaluator {
-    fn default() -> Self {
+impl RowEvaluator {
+    /// Creates an evaluator that stops once the flag is set.
+    pub fn new(limits: Limits, is_canceled: Arc<AtomicBool>) -> Self {
         Self {
-            run: Run::new(Vec::new(), Limits::default()),
+            run: Run::new(Vec::new(), limits),
+            session: CancelableSession(is_canceled),
         }
     }
 }

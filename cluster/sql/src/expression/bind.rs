@@ -196,6 +196,7 @@ impl<'a> Binder<'a> {
         &self,
         node: impl FnOnce() -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
+        self.environment.session.count_step()?;
         let depth = self.depth.get();
         if depth >= DEPTH_MAX {
             return Err(too_complex());

@@ -48,11 +48,7 @@ fn charge_padding(
         (sql_type, _) => (sql_type, 1),
     };
     match invocation.types.modifier.to_column_type(sql_type) {
-        Some(ColumnType::Char(limit)) => invocation
-            .evaluator
-            .run
-            .budget
-            .charge_value(limit.get().saturating_mul(count)),
+        Some(ColumnType::Char(limit)) => invocation.charge_bytes(limit.get().saturating_mul(count)),
         _ => Ok(()),
     }
 }
@@ -113,6 +109,7 @@ pub(crate) fn output_text(
     Ok(match (datum, sql_type) {
         (Datum::Timestamptz(time), _) => environment.session.time_zone().to_text(*time),
         (Datum::Int8(_), reference) if reference.is_object_reference() => {
+            environment.session.count_step()?;
             let function = format!("{}out", reference.type_name());
             let system = environment.system;
             let name = system.call(&function, std::slice::from_ref(datum), environment)?;
@@ -190,6 +187,7 @@ pub(crate) fn parse_text(
         }
         SqlType::Oid | SqlType::Xid => parse_oid(text)?,
         reference if reference.is_object_reference() => {
+            environment.session.count_step()?;
             let function = format!("{}in", reference.type_name());
             let argument = Datum::Text(parse_plain(text)?);
             environment
@@ -323,7 +321,10 @@ pub(crate) fn convert(
     }
     if let (Datum::Array(array), Some(from), Some(element)) = (datum, from.element(), to.element())
     {
-        let converted = array.try_map(|datum| convert(datum, &from, &element, environment))?;
+        let converted = array.try_map(|datum| {
+            environment.session.count_step()?;
+            convert(datum, &from, &element, environment)
+        })?;
         return Ok(Datum::Array(Arc::new(converted)));
     }
     let is_from_text = from.category() == Category::String || *from == SqlType::Unknown;

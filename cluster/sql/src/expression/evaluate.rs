@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use pyralog_types::size::datum_bytes;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::signature::Function;
@@ -57,19 +58,6 @@ impl Value<'_> {
     }
 }
 
-impl Invocation<'_> {
-    /// Returns an error if a growing result is too long.
-    pub(crate) fn check_bytes(&self, bytes: usize) -> Result<(), SqlError> {
-        self.evaluator.run.budget.charge(1)?;
-        self.evaluator.run.budget.check_value(bytes)
-    }
-
-    /// Charges for bytes that the result will have, before they are allocated.
-    pub(crate) fn charge_bytes(&self, bytes: usize) -> Result<(), SqlError> {
-        self.evaluator.run.budget.charge_value(bytes)
-    }
-}
-
 /// Result of a logical operator so far.
 #[derive(Clone, Copy)]
 struct Logic {
@@ -108,7 +96,10 @@ impl Logic {
 impl Evaluator<'_> {
     /// Returns the value of an expression for a row.
     pub fn evaluate(&self, expression: &Expression, row: &[Datum]) -> Result<Datum, SqlError> {
-        self.value(expression, row).map(Value::into_owned)
+        let value = self.value(expression, row)?;
+        // The caller may compare, store or send it.
+        self.count_read(datum_bytes(&value))?;
+        Ok(value.into_owned())
     }
 
     /// Reports whether a condition is true for a row, and not false or NULL.
@@ -157,6 +148,7 @@ impl Evaluator<'_> {
             Expression::Compare(comparison, operands) => {
                 let left = self.value(&operands[0], row)?;
                 let right = self.value(&operands[1], row)?;
+                self.count_read(datum_bytes(&left).max(datum_bytes(&right)))?;
                 compare(*comparison, &left, &right)?
             }
             Expression::Call(call) => {
@@ -180,7 +172,11 @@ impl Evaluator<'_> {
                 Datum::Null
             }
             Expression::Quantified(quantified) => self.quantified(quantified, row)?,
-            Expression::Subquery(subquery) => self.subquery(subquery, row)?,
+            Expression::Subquery(subquery) => {
+                let value = self.subquery(subquery, row)?;
+                self.track(&value)?;
+                value
+            }
         }))
     }
 
@@ -213,13 +209,16 @@ impl Evaluator<'_> {
                 self.apply(function, types, std::slice::from_ref(&*one))
             }
             [one, two] => {
-                let values = [self.evaluate(one, row)?, self.evaluate(two, row)?];
+                let values = [
+                    self.value(one, row)?.into_owned(),
+                    self.value(two, row)?.into_owned(),
+                ];
                 self.apply(function, types, &values)
             }
             _ => {
                 let values = arguments
                     .iter()
-                    .map(|argument| self.evaluate(argument, row));
+                    .map(|argument| self.value(argument, row).map(Value::into_owned));
                 self.apply(function, types, &values.collect::<Result<Vec<_>, _>>()?)
             }
         }
@@ -235,13 +234,13 @@ impl Evaluator<'_> {
         if function.is_strict && arguments.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
-        self.run.budget.charge(1)?;
         let invocation = Invocation {
             evaluator: self,
             name: function.name,
             types,
         };
-        (function.evaluate)(&invocation, arguments)
+        let code = || (function.evaluate)(&invocation, arguments);
+        invocation.run(arguments, code, std::slice::from_ref)
     }
 
     /// Calls a function with several rows.
@@ -250,13 +249,14 @@ impl Evaluator<'_> {
         call: &SetCall,
         arguments: &[Datum],
     ) -> Result<SetRows, SqlError> {
-        self.run.budget.charge(1)?;
         let invocation = Invocation {
             evaluator: self,
             name: call.function.name,
             types: &call.types,
         };
-        call.function.call(&invocation, arguments)
+        let code = || call.function.call(&invocation, arguments);
+        // The rows have a reservation of their own.
+        invocation.run(arguments, code, |_| &[])
     }
 
     /// Applies a comparison operator to two values.
@@ -266,6 +266,7 @@ impl Evaluator<'_> {
         left: &Datum,
         right: &Datum,
     ) -> Result<Datum, SqlError> {
+        self.count_read(datum_bytes(left).max(datum_bytes(right)))?;
         match operator {
             Operator::Compare(comparison) => compare(*comparison, left, right),
             Operator::Function(function, types) => {
@@ -280,7 +281,7 @@ impl Evaluator<'_> {
         let Datum::Array(array) = &*array else {
             return Ok(Datum::Null);
         };
-        self.run.budget.charge(array.elements().len())?;
+        self.charge(array.elements().len())?;
         let mut logic = Logic::new(!quantified.is_all);
         for element in array.elements() {
             if logic.add(&self.operate(&quantified.operator, &left, element)?) {
@@ -375,7 +376,7 @@ impl Evaluator<'_> {
                     Datum::Bool(false)
                 });
             }
-            self.run.budget.charge(rows.rows().len())?;
+            self.charge(rows.rows().len())?;
             for row in rows.rows() {
                 if logic.add(&self.compare_rows(left, row, operators)?) {
                     return Ok(Datum::Bool(logic.decisive));

@@ -54,6 +54,7 @@ pub(super) fn call_system(
     arguments: &[Datum],
 ) -> Result<Datum, SqlError> {
     let environment = invocation.evaluator.environment;
+    environment.session.count_step()?;
     let system = environment.system;
     system.call(invocation.name, arguments, environment)
 }

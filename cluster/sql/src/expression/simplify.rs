@@ -3,12 +3,13 @@
 //! As in PostgreSQL, `1 / 0` is an error even if no row needs it, except in branches that constant
 //! conditions exclude.
 
+use pyralog_types::size::datum_bytes;
 use pyralog_types::storage::EmptyStorage;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::Expression;
 use super::evaluate::Evaluator;
-use crate::query::{Run, datum_bytes};
+use crate::query::Run;
 use crate::session::{Environment, NoSystemRelations, Session};
 
 /// Work for folding an expression, and for each of its parts. Too low: constants are computed for each row. Too

@@ -1,94 +1,29 @@
-//! Limits of a statement.
+//! Limits of a statement: work, memory, and the interval of cancellation checks.
+//!
+//! | memory | reserved | limit |
+//! |---|---|---|
+//! | rows that a plan node keeps | while its [`Reservation`] exists | statement and pool |
+//! | large values that are computed or read | while any row or expression has them | statement and pool |
+//! | scratch space of a function | during the call | pool |
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use pyralog_types::{Datum, SqlError, SqlState};
+use pyralog_types::size::row_bytes;
+use pyralog_types::{Datum, MemoryPool, PoolShare, SqlError, SqlState};
 
-/// Memory that all statements and transactions of a server share.
-#[derive(Clone, Debug)]
-pub struct MemoryPool(Arc<Pool>);
-
-#[derive(Debug)]
-struct Pool {
-    used: AtomicUsize,
-    limit: usize,
-}
-
-impl MemoryPool {
-    /// Creates a pool with this number of bytes.
-    pub fn new(limit: usize) -> Self {
-        let used = AtomicUsize::new(0);
-        Self(Arc::new(Pool { used, limit }))
-    }
-
-    /// Returns the number of bytes in use.
-    pub fn used(&self) -> usize {
-        self.0.used.load(Ordering::Relaxed)
-    }
-
-    /// Returns a share of no bytes.
-    pub(crate) fn share(&self) -> PoolShare {
-        PoolShare {
-            pool: self.clone(),
-            bytes: 0,
-        }
-    }
-}
-
-/// Memory that a statement or transaction takes from a pool. It is free again when this value is
-/// dropped. A clone takes as much again.
-#[derive(Debug)]
-pub(crate) struct PoolShare {
-    pool: MemoryPool,
-    bytes: usize,
-}
-
-impl PoolShare {
-    /// Takes or returns memory, until the share has this size.
-    pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), SqlError> {
-        let Pool { used, limit } = &*self.pool.0;
-        if bytes <= self.bytes {
-            used.fetch_sub(self.bytes - bytes, Ordering::Relaxed);
-            self.bytes = bytes;
-            return Ok(());
-        }
-        let added = bytes - self.bytes;
-        if used.fetch_add(added, Ordering::Relaxed) + added > *limit {
-            used.fetch_sub(added, Ordering::Relaxed);
-            let message = format!("out of memory: all sessions together may use {limit} bytes");
-            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, message));
-        }
-        self.bytes = bytes;
-        Ok(())
-    }
-}
-
-impl Clone for PoolShare {
-    fn clone(&self) -> Self {
-        self.pool.0.used.fetch_add(self.bytes, Ordering::Relaxed);
-        Self {
-            pool: self.pool.clone(),
-            bytes: self.bytes,
-        }
-    }
-}
-
-impl Drop for PoolShare {
-    fn drop(&mut self) {
-        self.pool.0.used.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
+use super::intermediates::Intermediates;
 
 /// Limits of an execution.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Maximum work: about one unit for each row that a plan node handles, and for each function call.
+    /// Maximum work: about one unit for each row that a plan node handles, for each function call, and
+    /// for 64 bytes of its arguments and result.
     /// Too low: large reports end with an error. Too high: one statement keeps a processor busy.
     pub work_units: usize,
-    /// Maximum memory for sorted, grouped and joined rows. Too low: as above. Too high: a few
-    /// statements take the memory of the node.
+    /// Maximum memory for sorted, grouped and joined rows; as much again for intermediate values. Too low: as
+    /// above. Too high: a few statements take the memory of the node.
     pub memory_bytes: usize,
     /// Maximum length of a value that a function creates. Too low: documents cannot be built. Too
     /// high: one call takes much memory.
@@ -112,15 +47,27 @@ impl Default for Limits {
     }
 }
 
-/// Work after which a statement asks whether it is canceled.
-const UNITS_BETWEEN_CHECKS: usize = 1 << 14;
+/// Steps after which a statement asks whether it is canceled. Too low: short statements hand over their thread. Too
+/// high: cancellation is late.
+const STEPS_BETWEEN_CHECKS: usize = 1 << 15;
+/// Bytes of a value that count as one unit of work.
+pub(crate) const BYTES_PER_UNIT: usize = 64;
+/// Size from which an intermediate value is reserved. Too low: queries are slower. Too high: a statement with many
+/// expressions takes memory that nobody counts.
+const RESERVED_BYTES_MIN: usize = 2 << 10;
+/// Copies of its result that a function may have at once: a buffer that doubles, and the value.
+const SCRATCH_COPIES: usize = 3;
+/// Unused capacity of a row and of its collection. Only the pool counts it.
+const ROW_SLACK_BYTES: usize = 96;
 
 /// Rest of the limits of an execution.
 #[derive(Debug)]
 pub(crate) struct Budget {
     work: Cell<usize>,
-    /// Work at which the session is asked next.
-    next_check: Cell<usize>,
+    /// Steps since the last cancellation check: units of work, and estimates that do not count as work.
+    steps: Cell<usize>,
+    intermediates: RefCell<Intermediates>,
+    scratch: RefCell<Option<PoolShare>>,
     memory: Arc<AtomicUsize>,
     limits: Limits,
 }
@@ -134,7 +81,7 @@ pub(crate) struct Reservation {
     share: Option<PoolShare>,
 }
 
-fn exceeded(what: &str, limit: usize) -> SqlError {
+pub(super) fn exceeded(what: &str, limit: usize) -> SqlError {
     let message = format!("statement exceeds the limit of {limit} {what}");
     SqlError::new(SqlState::LIMIT_EXCEEDED, message)
 }
@@ -148,7 +95,9 @@ impl Budget {
         }
         Self {
             work: Cell::new(0),
-            next_check: Cell::new(UNITS_BETWEEN_CHECKS),
+            steps: Cell::new(0),
+            intermediates: RefCell::default(),
+            scratch: RefCell::default(),
             memory: Arc::default(),
             limits,
         }
@@ -164,6 +113,7 @@ impl Budget {
     }
 
     /// Charges work.
+    #[inline]
     pub(crate) fn charge(&self, units: usize) -> Result<(), SqlError> {
         let work = self.work.get().saturating_add(units);
         self.work.set(work);
@@ -173,19 +123,50 @@ impl Budget {
         Ok(())
     }
 
-    /// Reports whether it is time to ask the session if the statement is canceled.
-    pub(crate) fn needs_check(&self) -> bool {
-        let is_due = self.work.get() >= self.next_check.get();
-        if is_due {
-            self.next_check.set(self.work.get() + UNITS_BETWEEN_CHECKS);
-        }
+    /// Counts steps, and reports whether it is time to ask the session if the statement is canceled.
+    #[inline]
+    pub(crate) fn advance(&self, steps: usize) -> bool {
+        let steps = self.steps.get().saturating_add(steps);
+        let is_due = steps >= STEPS_BETWEEN_CHECKS;
+        self.steps.set(if is_due { 0 } else { steps });
         is_due
     }
 
-    /// Charges for a value that a function is about to create.
-    pub(crate) fn charge_value(&self, bytes: usize) -> Result<(), SqlError> {
-        self.check_value(bytes)?;
-        self.charge(bytes / 64)
+    /// Reserves the memory of a value of this size until the statement drops its last clone.
+    #[inline]
+    pub(crate) fn track(&self, datum: &Datum, bytes: usize) -> Result<(), SqlError> {
+        if bytes < RESERVED_BYTES_MIN {
+            return Ok(());
+        }
+        self.intermediates
+            .borrow_mut()
+            .track(datum, bytes, &self.limits)
+    }
+
+    /// Reserves the space in which the running function builds a result of this size.
+    pub(crate) fn reserve_scratch(&self, bytes: usize) -> Result<(), SqlError> {
+        if bytes < RESERVED_BYTES_MIN {
+            return Ok(());
+        }
+        if bytes > self.limits.memory_bytes {
+            return Err(exceeded("bytes of memory", self.limits.memory_bytes));
+        }
+        if let Some(pool) = &self.limits.pool {
+            let mut share = self.scratch.take().unwrap_or_else(|| pool.share());
+            let missing = bytes
+                .saturating_mul(SCRATCH_COPIES)
+                .saturating_sub(share.bytes());
+            self.intermediates.borrow_mut().sweep_if_due(missing);
+            share.grow(missing)?;
+            self.scratch.replace(Some(share));
+        }
+        Ok(())
+    }
+
+    /// Releases the scratch space after a call.
+    #[inline]
+    pub(crate) fn release_scratch(&self) {
+        self.scratch.take();
     }
 
     /// Returns an error if a value is too long.
@@ -225,21 +206,24 @@ impl Drop for Budget {
 impl Reservation {
     /// Reserves more memory.
     pub(crate) fn add(&mut self, bytes: usize) -> Result<(), SqlError> {
+        self.add_with_slack(bytes, 0)
+    }
+
+    fn add_with_slack(&mut self, bytes: usize, slack_bytes: usize) -> Result<(), SqlError> {
         self.bytes += bytes;
         let used = self.memory.fetch_add(bytes, Ordering::Relaxed) + bytes;
         if used > self.limit {
             return Err(exceeded("bytes of memory", self.limit));
         }
         match &mut self.share {
-            Some(share) => share.resize(self.bytes),
+            Some(share) => share.grow(bytes + slack_bytes),
             None => Ok(()),
         }
     }
 
     /// Reserves memory for a row.
     pub(crate) fn add_row(&mut self, row: &[Datum]) -> Result<(), SqlError> {
-        let bytes = row.iter().map(datum_bytes).sum::<usize>();
-        self.add(bytes + size_of::<Vec<Datum>>())
+        self.add_with_slack(row_bytes(row) + size_of::<Vec<Datum>>(), ROW_SLACK_BYTES)
     }
 }
 
@@ -247,35 +231,6 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         self.memory.fetch_sub(self.bytes, Ordering::Relaxed);
     }
-}
-
-/// Returns the approximate memory of a value.
-pub fn datum_bytes(datum: &Datum) -> usize {
-    let content = match datum {
-        Datum::Text(text) | Datum::Char(text) => text.len(),
-        Datum::Bytea(bytes) => bytes.len(),
-        Datum::Numeric(number) => number.heap_bytes(),
-        Datum::Array(array) => array.elements().iter().map(datum_bytes).sum(),
-        Datum::Record(fields) => fields.iter().map(datum_bytes).sum(),
-        Datum::Jsonb(value) => jsonb_bytes(value),
-        _ => 0,
-    };
-    size_of::<Datum>() + content
-}
-
-fn jsonb_bytes(value: &pyralog_types::Jsonb) -> usize {
-    let content = match value {
-        pyralog_types::Jsonb::String(text) => text.len(),
-        pyralog_types::Jsonb::Array(array) => array.items().iter().map(jsonb_bytes).sum(),
-        pyralog_types::Jsonb::Object(object) => {
-            let entries = object.entries().iter();
-            entries
-                .map(|(key, value)| key.len() + jsonb_bytes(value))
-                .sum()
-        }
-        _ => 0,
-    };
-    size_of::<pyralog_types::Jsonb>() + content
 }
 
 #[cfg(test)]

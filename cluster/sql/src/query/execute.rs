@@ -23,6 +23,7 @@ use pyralog_types::{Datum, SqlError};
 pub(super) use self::cte::CteRows;
 pub(super) use self::past::Past;
 pub(super) use self::ranges::{Target, key_columns, targets};
+pub(crate) use self::sort::sort_by;
 use super::plan::{Filter, Plan, Project, RowVersions, Values};
 use super::run::Run;
 use crate::session::Environment;

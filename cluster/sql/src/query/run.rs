@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pyralog_types::{Datum, SqlError};
 
-use super::budget::{Budget, Limits, Reservation};
+use super::budget::{BYTES_PER_UNIT, Budget, Limits, Reservation};
 use super::execute::{CteRows, Cursor, Past, Row};
 use super::plan::{Plan, Scan};
 use crate::catalog::{ObjectId, SystemRows};
@@ -123,7 +123,7 @@ impl Run {
     pub(crate) fn for_folding(work_units: usize) -> Self {
         let limits = Limits {
             work_units,
-            memory_bytes: 1 << 20,
+            memory_bytes: work_units.saturating_mul(BYTES_PER_UNIT),
             value_bytes: 1 << 20,
             pool: None,
             total_work: Some(Arc::default()),
@@ -164,7 +164,7 @@ impl Run {
     /// Charges a row, and asks the session now and then whether to go on.
     pub(crate) fn charge_row(&self, environment: &Environment<'_>) -> Result<(), SqlError> {
         self.budget.charge(1)?;
-        if self.budget.needs_check() {
+        if self.budget.advance(1) {
             environment.session.check_canceled()?;
         }
         Ok(())
@@ -201,7 +201,12 @@ impl Run {
             memory.add_row(&row)?;
             rows.push(row);
         }
-        rows.sort();
+        super::execute::sort_by(
+            &mut rows,
+            &|row| row,
+            &Ord::cmp,
+            &self.evaluator(environment, &[]),
+        )?;
         let rows = Arc::new(SortedRows {
             rows,
             _memory: memory,

@@ -18,7 +18,7 @@ use pyralog_types::command::{
     Condition, ErasedContent, IndexWrite, KEY_BYTES_MAX, Key, NewRow, TableId, Write,
 };
 use pyralog_types::storage::{Direction, KeyRange, Storage, StorageError};
-use pyralog_types::{SqlError, SqlState, prefix_end};
+use pyralog_types::{MemoryPool, PoolShare, SqlError, SqlState, prefix_end};
 
 use self::steps::LoggedDefinition;
 pub(crate) use self::steps::{ChangedRow, Segment};
@@ -29,7 +29,6 @@ use super::deferred::ConstraintModes;
 use super::merged::MergedStorage;
 use super::read_set::ReadSet;
 use crate::catalog::{Catalog, Deferral, Name, ObjectId, Table};
-use crate::query::{MemoryPool, PoolShare};
 
 /// Memory for a change besides its bytes.
 const CHANGE_BYTES: usize = 128;

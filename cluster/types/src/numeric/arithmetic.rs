@@ -4,6 +4,7 @@
 //! least 16 significant digits. Numbers below 2¹²⁷ are calculated without allocation.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 use num_bigint::{BigInt, Sign};
 
@@ -125,7 +126,7 @@ impl Numeric {
             Repr::Infinity => Self::NEGATIVE_INFINITY,
             Repr::NaN => Self::NAN,
             Repr::Small { unscaled, scale } => Self::from_i128(-unscaled.get(), *scale),
-            Repr::Large(large) => Self(Repr::Large(std::sync::Arc::new(super::Large {
+            Repr::Large(large) => Self(Repr::Large(Arc::new(super::Large {
                 coefficient: -&large.coefficient,
                 zeros: large.zeros,
                 scale: large.scale,
@@ -396,8 +397,13 @@ impl Numeric {
         }
     }
 
-    /// Returns the greatest common divisor of the unscaled numbers.
-    pub fn greatest_common_divisor(&self, other: &Self) -> Result<Self, NumericOverflow> {
+    /// Returns the greatest common divisor of the unscaled numbers. The time is quadratic, so
+    /// `charge` gets the bytes that each step reads.
+    pub fn greatest_common_divisor<E>(
+        &self,
+        other: &Self,
+        charge: impl Fn(usize) -> Result<(), E>,
+    ) -> Result<Self, E> {
         if !self.is_finite() || !other.is_finite() {
             return Ok(Self::NAN);
         }
@@ -407,18 +413,37 @@ impl Numeric {
         let mut one = one.into_parts().1 * power_of_ten((scale - one_scale).into()).magnitude();
         let mut two = two.into_parts().1 * power_of_ten((scale - two_scale).into()).magnitude();
         while two.bits() > 0 {
+            charge(4 * one.iter_u32_digits().len())?;
             let rest = &one % &two;
             one = std::mem::replace(&mut two, rest);
         }
-        Self::from_parts(&one.into(), scale)
+        Ok(Self::from_parts(&one.into(), scale).expect("a divisor is not larger than its number"))
     }
 
-    /// Returns the memory of the number outside of the value itself.
-    pub fn heap_bytes(&self) -> usize {
+    /// Returns about the number of digits in the text of a long number, and 0 for a short one.
+    #[inline]
+    pub(crate) fn long_digit_count(&self) -> usize {
         match &self.0 {
-            Repr::Large(large) => usize::try_from(large.coefficient.bits() / 8).unwrap_or(0),
+            Repr::Small { scale, .. } if u32::from(*scale) > i128::MAX.ilog10() => {
+                usize::from(*scale)
+            }
+            Repr::Large(large) => {
+                // A bit is 0.302 digits.
+                let count = large.coefficient.bits() * 302 / 1_000 + u64::from(large.zeros);
+                usize::try_from(count)
+                    .expect("numbers have few digits")
+                    .max(large.scale.into())
+            }
             _ => 0,
         }
+    }
+
+    /// Returns the address of the digits of a long number, and the number of clones that share them.
+    pub fn allocation(&self) -> Option<(usize, usize)> {
+        let Repr::Large(large) = &self.0 else {
+            return None;
+        };
+        Some((Arc::as_ptr(large).addr(), Arc::strong_count(large)))
     }
 
     /// Returns the nearest integer, halves away from zero; `None` if it is not an `i64`.

@@ -19,6 +19,12 @@ pub struct Variance {
 }
 
 impl Variance {
+    /// Returns about the memory of the sums.
+    pub fn bytes(&self) -> usize {
+        let bytes = usize::try_from(self.squares.bits() / 4).expect("numbers have few digits");
+        bytes + usize::from(self.scale)
+    }
+
     /// Adds a number.
     pub fn add(&mut self, number: &Numeric) {
         self.count += 1;

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use pyralog_types::size::{datum_bytes, numeric_bytes, row_bytes};
 use pyralog_types::{Datum, Interval, Jsonb, Numeric, SqlError, SqlState, Variance};
 
 use super::operator::{checked_float, datetime_range, numeric, quotient};
 use super::{array, bytes, float, integer, json, text, text_datum, unexpected};
 use crate::expression::CallTypes;
 use crate::expression::convert::{integer as to_integer, to_numeric};
-use crate::expression::evaluate::Evaluator;
+use crate::expression::evaluate::{Evaluator, Invocation};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 
@@ -282,6 +283,37 @@ impl AggregateState {
         types: &CallTypes,
         evaluator: &Evaluator<'_>,
     ) -> Result<usize, SqlError> {
+        let invocation = Invocation {
+            evaluator,
+            name: self.function.name,
+            types,
+        };
+        let before = self.sum_bytes();
+        let added = invocation.run(
+            arguments,
+            || self.accumulate(arguments, types, evaluator),
+            |_| &[],
+        )?;
+        let after = self.sum_bytes();
+        evaluator.count_read(after)?;
+        Ok(added + after.saturating_sub(before))
+    }
+
+    /// Returns the size of the value with which the next row is combined.
+    fn sum_bytes(&self) -> usize {
+        match &self.accumulator {
+            Accumulator::NumericSum(Some(sum), _) => numeric_bytes(sum),
+            Accumulator::Variance(variance) => variance.bytes(),
+            _ => 0,
+        }
+    }
+
+    fn accumulate(
+        &mut self,
+        arguments: &[Datum],
+        types: &CallTypes,
+        evaluator: &Evaluator<'_>,
+    ) -> Result<usize, SqlError> {
         let name = self.function.name;
         if self.function.skips_nulls() && arguments.iter().any(Datum::is_null) {
             return Ok(0);
@@ -363,7 +395,7 @@ impl AggregateState {
             Accumulator::Values(values) => {
                 let value =
                     collected_value(name, values.is_empty(), arguments, types, environment)?;
-                let bytes = crate::query::datum_bytes(&value);
+                let bytes = datum_bytes(&value);
                 values.push(value);
                 return Ok(bytes);
             }
@@ -372,7 +404,32 @@ impl AggregateState {
     }
 
     /// Returns the result. `direct` has the arguments before `WITHIN GROUP`.
-    pub(crate) fn finish(self, direct: &[Datum], types: &CallTypes) -> Outcome {
+    pub(crate) fn finish(
+        self,
+        direct: &[Datum],
+        types: &CallTypes,
+        evaluator: &Evaluator<'_>,
+    ) -> Outcome {
+        let invocation = Invocation {
+            evaluator,
+            name: self.function.name,
+            types,
+        };
+        let bytes = match &self.accumulator {
+            Accumulator::Text(Some(joined)) => joined.len(),
+            Accumulator::Values(values) => row_bytes(values),
+            _ => self.sum_bytes(),
+        };
+        evaluator.count_read(bytes)?;
+        evaluator.run.budget.reserve_scratch(bytes)?;
+        invocation.run(
+            direct,
+            || self.into_result(direct, types),
+            std::slice::from_ref,
+        )
+    }
+
+    fn into_result(self, direct: &[Datum], types: &CallTypes) -> Outcome {
         let name = self.function.name;
         let is_sample = !name.ends_with("_pop");
         match self.accumulator {

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use pyralog_types::size::datum_bytes;
 use pyralog_types::{Array, ArrayError, Datum, Dimension, SqlError, SqlState};
 
 use super::{Functions, int4, integer, json, text, text_datum, to_usize, unexpected, variadic};
 use crate::expression::convert::output_text;
 use crate::expression::evaluate::Invocation;
 use crate::expression::signature::{Function, internal};
+use crate::query::sort_by;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
@@ -119,15 +121,16 @@ pub(super) const FUNCTIONS: Functions = &[
         let elements = source.elements()[..size * to_usize(kept.into())].to_vec();
         from_parts(dimensions, elements)
     }),
-    ("&&", |_, arguments| {
+    ("&&", |invocation, arguments| {
         let (one, two) = (array(&arguments[0])?, array(&arguments[1])?);
-        let mut elements = two.elements().iter().filter(|element| !element.is_null());
-        Ok(Datum::Bool(
-            elements.any(|element| one.elements().contains(element)),
-        ))
+        has_element(invocation, two, one, true).map(Datum::Bool)
     }),
-    ("@>", |_, arguments| contains(&arguments[0], &arguments[1])),
-    ("<@", |_, arguments| contains(&arguments[1], &arguments[0])),
+    ("@>", |invocation, arguments| {
+        contains(invocation, &arguments[0], &arguments[1])
+    }),
+    ("<@", |invocation, arguments| {
+        contains(invocation, &arguments[1], &arguments[0])
+    }),
     ("enum_first", |invocation, _| {
         enum_label(invocation, |labels| labels.first().cloned())
     }),
@@ -161,7 +164,7 @@ pub(super) const FUNCTIONS: Functions = &[
         Ok(Datum::Int8(id.map_or(0, |id| id.get().into())))
     }),
     ("pg_column_size", |_, arguments| {
-        int4(crate::query::datum_bytes(&arguments[0]))
+        int4(datum_bytes(&arguments[0]))
     }),
     ("pg_size_pretty", size_text),
 ];
@@ -578,13 +581,43 @@ fn to_string(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     text_datum(joined)
 }
 
-fn contains(one: &Datum, two: &Datum) -> Outcome {
+fn contains(invocation: &Invocation<'_>, one: &Datum, two: &Datum) -> Outcome {
     if let (Datum::Jsonb(one), Datum::Jsonb(two)) = (one, two) {
-        return Ok(Datum::Bool(json::contains(one, two)));
+        return json::contains(one, two, invocation.evaluator).map(Datum::Bool);
     }
-    let (one, two) = (array(one)?, array(two)?);
-    let is_inside = |element: &Datum| !element.is_null() && one.elements().contains(element);
-    Ok(Datum::Bool(two.elements().iter().all(is_inside)))
+    let has_other = has_element(invocation, array(two)?, array(one)?, false)?;
+    Ok(Datum::Bool(!has_other))
+}
+
+/// Reports whether an array has an element that is in another array, or one that is not. NULL is in none.
+fn has_element(
+    invocation: &Invocation<'_>,
+    array: &Array,
+    other: &Array,
+    is_inside: bool,
+) -> Result<bool, SqlError> {
+    /// Number of elements up to which linear searches are faster than a sort.
+    const LINEAR_COUNT_MAX: usize = 4;
+    let evaluator = invocation.evaluator;
+    let mut sorted = Vec::new();
+    if array.elements().len() > LINEAR_COUNT_MAX {
+        sorted.extend(other.elements().chunks(1));
+        sort_by(&mut sorted, &|element| element, &Ord::cmp, evaluator)?;
+    }
+    for element in array.elements() {
+        evaluator.count_read(datum_bytes(element))?;
+        let is_found = if sorted.is_empty() {
+            other.elements().contains(element)
+        } else {
+            sorted
+                .binary_search_by(|known| known[0].cmp(element))
+                .is_ok()
+        };
+        if (is_found && !element.is_null()) == is_inside {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn enum_label(

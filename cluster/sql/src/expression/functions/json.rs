@@ -6,6 +6,7 @@ mod source;
 
 use std::sync::Arc;
 
+use pyralog_types::size::{jsonb_bytes, jsonb_text_bytes};
 use pyralog_types::{Datum, Jsonb, JsonbArray, JsonbObject, JsonbTooDeep, SqlError, Text};
 
 pub(super) use self::build::{aggregate_array, key_text, to_json, to_jsonb};
@@ -17,7 +18,8 @@ use self::source::JsonText;
 use super::array::array;
 use super::{Functions, bool, int4, integer, text, text_datum, unexpected};
 use crate::expression::convert::new_text;
-use crate::expression::evaluate::Invocation;
+use crate::expression::evaluate::{Evaluator, Invocation};
+use crate::query::BYTES_PER_UNIT;
 
 type Outcome = Result<Datum, SqlError>;
 
@@ -39,18 +41,8 @@ pub(super) const FUNCTIONS: Functions = &[
             text(&arguments[1])?,
         )))
     }),
-    ("?|", |_, arguments| {
-        let value = jsonb(&arguments[0])?;
-        Ok(Datum::Bool(
-            keys(&arguments[1])?.iter().any(|key| has_key(value, key)),
-        ))
-    }),
-    ("?&", |_, arguments| {
-        let value = jsonb(&arguments[0])?;
-        Ok(Datum::Bool(
-            keys(&arguments[1])?.iter().all(|key| has_key(value, key)),
-        ))
-    }),
+    ("?|", has_keys),
+    ("?&", has_keys),
     ("to_json", value_to_json),
     ("row_to_json", value_to_json),
     ("array_to_json", value_to_json),
@@ -73,8 +65,11 @@ pub(super) const FUNCTIONS: Functions = &[
     ("jsonb_typeof", |_, arguments| {
         text_datum(kind(jsonb(&arguments[0])?))
     }),
-    ("json_strip_nulls", |_, arguments| {
-        text_datum(source::strip_nulls(text(&arguments[0])?)?)
+    ("json_strip_nulls", |invocation, arguments| {
+        text_datum(source::strip_nulls(
+            text(&arguments[0])?,
+            invocation.evaluator,
+        )?)
     }),
     ("jsonb_strip_nulls", |_, arguments| {
         Ok(jsonb_datum(strip_nulls(jsonb(&arguments[0])?)?))
@@ -175,6 +170,14 @@ pub(super) fn to_text(value: &Jsonb) -> Datum {
     }
 }
 
+/// Like [`to_text`], for a lookup, which has not been charged for the size of its argument.
+fn found_text(invocation: &Invocation<'_>, value: &Jsonb) -> Outcome {
+    if !matches!(value, Jsonb::String(_)) {
+        invocation.charge_bytes(jsonb_text_bytes(value, 0))?;
+    }
+    Ok(to_text(value))
+}
+
 /// Returns the value at a key or index: `->` and `->>`.
 fn get(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let is_text = invocation.name == "->>";
@@ -206,7 +209,7 @@ fn get(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     };
     Ok(match found {
         None => Datum::Null,
-        Some(found) if is_text => to_text(found),
+        Some(found) if is_text => found_text(invocation, found)?,
         Some(found) => jsonb_datum(found.clone()),
     })
 }
@@ -225,6 +228,9 @@ fn get_path(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     if let Datum::Text(source) = &arguments[0] {
         let mut found = Some(source.trim_matches([' ', '\t', '\n', '\r']));
         for key in keys {
+            invocation
+                .evaluator
+                .charge(found.map_or(0, str::len) / BYTES_PER_UNIT)?;
             let index = key.trim().parse().ok();
             found = found.and_then(|found| source::find(found, Some(key), index));
         }
@@ -246,7 +252,7 @@ fn get_path(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     }
     Ok(match found {
         None => Datum::Null,
-        Some(found) if is_text => to_text(found),
+        Some(found) if is_text => found_text(invocation, found)?,
         Some(found) => jsonb_datum(found.clone()),
     })
 }
@@ -281,33 +287,83 @@ fn has_key(value: &Jsonb, key: &str) -> bool {
     }
 }
 
-/// Reports whether a value contains another: `@>`.
-pub(super) fn contains(value: &Jsonb, part: &Jsonb) -> bool {
-    // An array contains a scalar that is one of its items, at the top only.
-    let is_item =
-        matches!(value, Jsonb::Array(_)) && !matches!(part, Jsonb::Array(_) | Jsonb::Object(_));
-    if is_item {
-        let Jsonb::Array(array) = value else {
-            return false;
-        };
-        return array.items().contains(part);
+/// Reports whether a value has any of some keys, or all: `?|` and `?&`.
+fn has_keys(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+    let value = jsonb(&arguments[0])?;
+    let decisive = invocation.name == "?|";
+    for key in keys(&arguments[1])? {
+        let is_scan = matches!(value, Jsonb::Array(_));
+        invocation.evaluator.charge(if is_scan {
+            jsonb_bytes(value) / BYTES_PER_UNIT
+        } else {
+            1
+        })?;
+        if has_key(value, key) == decisive {
+            return Ok(Datum::Bool(decisive));
+        }
     }
-    contains_nested(value, part)
+    Ok(Datum::Bool(!decisive))
 }
 
-fn contains_nested(value: &Jsonb, part: &Jsonb) -> bool {
+/// Reports whether a value contains another: `@>`.
+pub(super) fn contains(
+    value: &Jsonb,
+    part: &Jsonb,
+    evaluator: &Evaluator<'_>,
+) -> Result<bool, SqlError> {
+    match value {
+        // An array contains a scalar that is one of its items, at the top only.
+        Jsonb::Array(array) if !matches!(part, Jsonb::Array(_) | Jsonb::Object(_)) => {
+            any_contains(array.items(), part, evaluator)
+        }
+        _ => contains_nested(value, part, evaluator),
+    }
+}
+
+fn any_contains<'a>(
+    values: impl IntoIterator<Item = &'a Jsonb>,
+    part: &Jsonb,
+    evaluator: &Evaluator<'_>,
+) -> Result<bool, SqlError> {
+    for value in values {
+        if contains_nested(value, part, evaluator)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn contains_nested(
+    value: &Jsonb,
+    part: &Jsonb,
+    evaluator: &Evaluator<'_>,
+) -> Result<bool, SqlError> {
+    evaluator.charge(1)?;
     match (value, part) {
-        (Jsonb::Object(_), Jsonb::Object(part)) => part.entries().iter().all(|(key, part)| {
-            find_key(value, key).is_some_and(|value| contains_nested(value, part))
-        }),
-        (Jsonb::Array(value), Jsonb::Array(part)) => part.items().iter().all(|part| {
-            value
-                .items()
-                .iter()
-                .any(|value| contains_nested(value, part))
-        }),
-        (Jsonb::Array(_) | Jsonb::Object(_), _) | (_, Jsonb::Array(_) | Jsonb::Object(_)) => false,
-        (value, part) => value == part,
+        (Jsonb::Object(_), Jsonb::Object(part)) => {
+            for (key, part) in part.entries() {
+                evaluator.count_read(key.len())?;
+                if !any_contains(find_key(value, key), part, evaluator)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        }
+        (Jsonb::Array(value), Jsonb::Array(part)) => {
+            for part in part.items() {
+                if !any_contains(value.items(), part, evaluator)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        }
+        (Jsonb::Array(_) | Jsonb::Object(_), _) | (_, Jsonb::Array(_) | Jsonb::Object(_)) => {
+            Ok(false)
+        }
+        (value, part) => {
+            evaluator.count_read(jsonb_bytes(part))?;
+            Ok(value == part)
+        }
     }
 }
 

@@ -318,22 +318,20 @@ fn factorial(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     }
     // The time grows with the square.
     let cost = usize::try_from(number * number / 64).unwrap_or(0);
-    invocation.evaluator.run.budget.charge(cost)?;
+    invocation.evaluator.charge(cost)?;
     numeric(Numeric::factorial(u32::try_from(number).unwrap_or(0)))
 }
 
 fn divisor(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let is_divisor = invocation.name == "gcd";
     if let [Datum::Numeric(one), Datum::Numeric(two)] = arguments {
-        // The time grows with the square.
-        let bytes = one.heap_bytes().max(two.heap_bytes());
-        invocation.evaluator.run.budget.charge(bytes * bytes / 8)?;
-        let common = one.greatest_common_divisor(two);
-        if is_divisor {
-            return numeric(common);
-        }
-        let common = common.map_err(|_| input_range())?;
-        if common.is_zero() {
+        let charge = |bytes| {
+            invocation
+                .evaluator
+                .charge(1 + bytes / crate::query::BYTES_PER_UNIT)
+        };
+        let common = one.greatest_common_divisor(two, charge)?;
+        if is_divisor || common.is_zero() {
             return Ok(Datum::Numeric(common));
         }
         let reduced = one

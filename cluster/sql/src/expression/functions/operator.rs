@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::size::datum_bytes;
 use pyralog_types::{
     Date, Datum, DivisionError, Interval, Numeric, NumericOverflow, SqlError, SqlState, Time,
     Timestamp,
@@ -11,7 +12,6 @@ use super::{Functions, array, json, pattern, text_datum, unexpected};
 use crate::expression::Comparison;
 use crate::expression::convert::{convert, integer as to_integer, to_i64};
 use crate::expression::evaluate::Invocation;
-use crate::query::datum_bytes;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;

@@ -72,7 +72,7 @@ fn like(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlEr
     };
     let cost = subject.len().saturating_mul(pattern.len()) / 1_024;
     let evaluator = invocation.evaluator;
-    evaluator.run.budget.charge(cost)?;
+    evaluator.charge(cost)?;
     let check = || evaluator.environment.session.check_canceled();
     let is_match = match_like(subject, pattern, mode, &check)?;
     Ok(Datum::Bool(is_match != is_negated))

@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use pyralog_types::size::datum_bytes;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use self::automaton::Regex;
 use self::matcher::Matcher;
 use super::{array, int4, integer, text, text_datum, to_usize};
 use crate::expression::evaluate::Invocation;
-use crate::query::datum_bytes;
 
 /// Maximum of the bytes of a pattern, of the edges of its automaton, and of both in the cache of a
 /// statement. Too low: long alternatives are refused. Too high: patterns take much memory.
@@ -106,7 +106,7 @@ impl Flags {
 }
 
 fn charge(invocation: &Invocation<'_>, units: usize) -> Result<(), SqlError> {
-    invocation.evaluator.run.budget.charge(units)
+    invocation.evaluator.charge(units)
 }
 
 fn invalid(reason: &str) -> SqlError {

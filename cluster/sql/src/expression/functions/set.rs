@@ -1,10 +1,12 @@
 //! Functions that return several rows.
 
+use pyralog_types::size::{numeric_bytes, row_bytes};
 use pyralog_types::{Datum, Interval, Numeric, SqlError, Timestamp};
 
 use super::{bool, integer, json, regex, unexpected};
 use crate::expression::convert::integer as to_integer;
-use crate::expression::evaluate::Invocation;
+use crate::expression::evaluate::{Evaluator, Invocation};
+use crate::query::Reservation;
 use crate::sql_type::SqlType;
 
 /// Function that returns several rows. A row with several columns is a [`Datum::Record`].
@@ -18,7 +20,10 @@ pub(crate) struct SetFunction {
 /// Rows of a function that are not taken yet.
 #[derive(Debug)]
 pub(crate) enum SetRows {
-    Values(std::vec::IntoIter<Datum>),
+    Values {
+        rows: std::vec::IntoIter<Datum>,
+        _memory: Reservation,
+    },
     Integers {
         next: Option<i64>,
         stop: i64,
@@ -47,7 +52,7 @@ impl SetFunction {
         arguments: &[Datum],
     ) -> Result<SetRows, SqlError> {
         if self.is_strict && arguments.iter().any(Datum::is_null) {
-            return Ok(SetRows::Values(Vec::new().into_iter()));
+            return SetRows::new(Vec::new(), invocation.evaluator);
         }
         let rows = match self.name {
             "generate_series" => return series(invocation, arguments),
@@ -80,8 +85,7 @@ impl SetFunction {
                 }
             }
         };
-        invocation.charge_bytes(rows.len().saturating_mul(size_of::<Datum>()))?;
-        Ok(SetRows::Values(rows.into_iter()))
+        SetRows::new(rows, invocation.evaluator)
     }
 }
 
@@ -198,10 +202,27 @@ fn subscripts(arguments: &[Datum]) -> Result<Vec<Datum>, SqlError> {
 }
 
 impl SetRows {
+    /// Keeps computed rows, and reserves their memory.
+    pub(crate) fn new(rows: Vec<Datum>, evaluator: &Evaluator<'_>) -> Result<Self, SqlError> {
+        Ok(Self::Values {
+            _memory: evaluator.run.budget.reserve(row_bytes(&rows))?,
+            rows: rows.into_iter(),
+        })
+    }
+
     /// Takes the next row.
-    pub(crate) fn next(&mut self) -> Result<Option<Datum>, SqlError> {
+    pub(crate) fn next(&mut self, evaluator: &Evaluator<'_>) -> Result<Option<Datum>, SqlError> {
+        if let Self::Numerics { stop, .. } = self {
+            evaluator.count_read(numeric_bytes(stop))?;
+        }
+        let row = self.advance()?;
+        row.iter().try_for_each(|row| evaluator.track(row))?;
+        Ok(row)
+    }
+
+    fn advance(&mut self) -> Result<Option<Datum>, SqlError> {
         match self {
-            Self::Values(values) => Ok(values.next()),
+            Self::Values { rows, .. } => Ok(rows.next()),
             Self::Integers {
                 next,
                 stop,

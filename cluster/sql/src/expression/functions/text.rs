@@ -1,6 +1,6 @@
 //! Functions of texts. Case and character classes are those of the collation `C`: ASCII.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use pyralog_types::{Datum, SqlError, SqlState};
 
@@ -13,6 +13,9 @@ use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
 
 type Outcome = Result<Datum, SqlError>;
+
+/// Length of a text whose translation is one unit of work.
+const CHUNK_BYTES: usize = 32;
 
 pub(super) const FUNCTIONS: Functions = &[
     ("ascii", |_, arguments| {
@@ -119,7 +122,7 @@ pub(super) const FUNCTIONS: Functions = &[
             other => format!("{:x}", integer(other)?),
         })
     }),
-    ("translate", |_, arguments| {
+    ("translate", |invocation, arguments| {
         let (from, to) = (text(&arguments[1])?, text(&arguments[2])?);
         let mut to = to.chars();
         let mut replacements = BTreeMap::new();
@@ -129,12 +132,15 @@ pub(super) const FUNCTIONS: Functions = &[
             replacements.entry(next).or_insert(replacement);
         }
         let replace = |next: char| replacements.get(&next).copied().unwrap_or(Some(next));
-        text_datum(
-            text(&arguments[0])?
-                .chars()
-                .filter_map(replace)
-                .collect::<String>(),
-        )
+        let mut rest = text(&arguments[0])?;
+        let mut translated = String::new();
+        while !rest.is_empty() {
+            let (chunk, after) = rest.split_at(rest.floor_char_boundary(CHUNK_BYTES));
+            translated.extend(chunk.chars().filter_map(replace));
+            invocation.check_bytes(translated.len())?;
+            rest = after;
+        }
+        text_datum(translated)
     }),
 ];
 
@@ -184,8 +190,21 @@ fn trim(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     }
     let mut rest = text(&arguments[0])?;
     let removed = arguments.get(1).map_or(Ok(" "), text)?;
-    let removed: BTreeSet<char> = removed.chars().collect();
-    let is_removed = |next: char| removed.contains(&next);
+    // One bit for each character, up to the largest one.
+    let mut bits = vec![
+        0_u64;
+        removed
+            .chars()
+            .max()
+            .map_or(0, |last| last as usize / 64 + 1)
+    ];
+    for next in removed.chars() {
+        bits[next as usize / 64] |= 1 << (next as usize % 64);
+    }
+    let is_removed = |next: char| {
+        bits.get(next as usize / 64)
+            .is_some_and(|word| word >> (next as usize % 64) & 1 == 1)
+    };
     if is_left {
         rest = rest.trim_start_matches(is_removed);
     }
@@ -283,12 +302,7 @@ fn pad(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
 
 fn find(subject: &Datum, part: &Datum) -> Outcome {
     if let (Datum::Bytea(subject), Datum::Bytea(part)) = (subject, part) {
-        if part.is_empty() {
-            return Ok(Datum::Int4(1));
-        }
-        let found = subject
-            .windows(part.len())
-            .position(|window| window == &**part);
+        let found = memchr::memmem::find(subject, part);
         return int4(found.map_or(0, |found| found + 1));
     }
     let subject = text(subject)?;
@@ -377,8 +391,8 @@ fn split_part(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         subject.split(separator).nth(index)
     } else {
         // From the end, but with the same parts.
-        let parts: Vec<_> = subject.split(separator).collect();
-        parts.len().checked_sub(index + 1).map(|index| parts[index])
+        let index = subject.split(separator).count().checked_sub(index + 1);
+        index.and_then(|index| subject.split(separator).nth(index))
     };
     text_datum(part.unwrap_or_default())
 }

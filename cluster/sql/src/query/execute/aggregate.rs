@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use pyralog_types::size::row_bytes;
 use pyralog_types::{Datum, SqlError};
 
-use super::sort::{compare_keys, key_values};
+use super::sort::{compare_keys, key_values, sort_by};
 use super::{Cursor, Outer, Row, open};
 use crate::expression::{Aggregate, AggregateState, Evaluator};
 use crate::query::budget::Reservation;
@@ -70,21 +71,27 @@ impl Accumulator {
             Self::Plain(state) => state,
             Self::Buffered(mut rows) => {
                 if aggregate.is_distinct && aggregate.order.is_empty() {
-                    rows.sort_by(|(_, one), (_, two)| one.cmp(two));
+                    sort_by(&mut rows, &|(_, arguments)| arguments, &Ord::cmp, evaluator)?;
                 } else {
-                    rows.sort_by(|(one, _), (two, _)| compare_keys(&aggregate.order, one, two));
+                    let compare =
+                        |one: &[Datum], two: &[Datum]| compare_keys(&aggregate.order, one, two);
+                    sort_by(&mut rows, &|(keys, _)| keys, &compare, evaluator)?;
                 }
                 let mut state = aggregate.function.start(&aggregate.types);
                 let mut seen = BTreeSet::new();
+                let mut memory = evaluator.run.budget.reserve(0)?;
                 for (_, arguments) in rows {
+                    evaluator.count_read(row_bytes(&arguments))?;
                     if !aggregate.is_distinct || seen.insert(arguments.clone()) {
-                        state.add(&arguments, &aggregate.types, evaluator)?;
+                        // The arguments are reserved already.
+                        let bytes = state.add(&arguments, &aggregate.types, evaluator)?;
+                        memory.add(bytes.saturating_sub(row_bytes(&arguments)))?;
                     }
                 }
                 state
             }
         };
-        state.finish(&direct, &aggregate.types)
+        state.finish(&direct, &aggregate.types, evaluator)
     }
 }
 
@@ -128,6 +135,8 @@ impl AggregateCursor {
             if set.is_empty() {
                 // There is always one group of all rows.
                 let key = vec![Datum::Null; node.keys.len()];
+                memory.add_row(&key)?;
+                memory.add(node.aggregates.len() * size_of::<Accumulator>())?;
                 groups.insert((number, key), start());
             }
         }
@@ -145,6 +154,7 @@ impl AggregateCursor {
                     }
                     key
                 };
+                evaluator.count_read(row_bytes(&key))?;
                 let group = match groups.entry((number, key)) {
                     std::collections::btree_map::Entry::Occupied(group) => group.into_mut(),
                     std::collections::btree_map::Entry::Vacant(group) => {

@@ -42,10 +42,10 @@ impl FunctionCursor {
 impl Cursor for FunctionCursor {
     fn next(&mut self, environment: &Environment<'_>, run: &Run) -> Result<Option<Row>, SqlError> {
         run.charge_row(environment)?;
+        let evaluator = run.evaluator(environment, &self.outer);
         let sources = if let Some(sources) = &mut self.sources {
             sources
         } else {
-            let evaluator = run.evaluator(environment, &self.outer);
             let sources = self
                 .scan
                 .functions
@@ -54,7 +54,7 @@ impl Cursor for FunctionCursor {
                     FunctionSource::Set(call) => call_set(call, &[], &evaluator),
                     FunctionSource::Scalar(expression) => {
                         let value = evaluator.evaluate(expression, &[])?;
-                        Ok(SetRows::Values(vec![value].into_iter()))
+                        SetRows::new(vec![value], &evaluator)
                     }
                 });
             self.sources.insert(sources.collect::<Result<_, _>>()?)
@@ -62,7 +62,7 @@ impl Cursor for FunctionCursor {
         let mut row = Vec::new();
         let mut is_finished = true;
         for (source, (_, width)) in sources.iter_mut().zip(&self.scan.functions) {
-            match source.next()? {
+            match source.next(&evaluator)? {
                 None => row.resize(row.len() + width, Datum::Null),
                 Some(value) => {
                     is_finished = false;
@@ -106,11 +106,12 @@ impl ProjectSetCursor {
 
 impl Cursor for ProjectSetCursor {
     fn next(&mut self, environment: &Environment<'_>, run: &Run) -> Result<Option<Row>, SqlError> {
+        let evaluator = run.evaluator(environment, &self.outer);
         loop {
             run.charge_row(environment)?;
             if let Some((row, sets)) = &mut self.current {
                 // The functions run side by side until the last one ends.
-                let values = sets.iter_mut().map(SetRows::next);
+                let values = sets.iter_mut().map(|set| set.next(&evaluator));
                 let values = values.collect::<Result<Vec<_>, _>>()?;
                 if values.iter().any(Option::is_some) {
                     let values = values.into_iter().map(|value| value.unwrap_or(Datum::Null));
@@ -120,7 +121,6 @@ impl Cursor for ProjectSetCursor {
             let Some(row) = self.input.next(environment, run)? else {
                 return Ok(None);
             };
-            let evaluator = run.evaluator(environment, &self.outer);
             let sets = self
                 .node
                 .calls

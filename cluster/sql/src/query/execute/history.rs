@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
 use pyralog_records::Operation;
+use pyralog_types::size::row_bytes;
 use pyralog_types::storage::{Direction, KeyRange, RowVersion};
 use pyralog_types::{Datum, SqlError, Text, Timestamp};
 
 use super::past::Past;
 use super::ranges::{Target, targets};
-use super::scan::{BATCH_ROWS_MAX, FIRST_BATCH_ROWS};
+use super::scan::{BATCH_BYTES_MAX, BATCH_ROWS_MAX, FIRST_BATCH_ROWS};
 use super::{Cursor, Outer, Row};
 use crate::expression::Evaluator;
 use crate::query::bind::CHANGE_COLUMN_COUNT;
@@ -95,6 +96,7 @@ impl HistoryCursor {
         for (datum, change) in row[first..].iter_mut().zip(changes) {
             *datum = change;
         }
+        row.iter().try_for_each(|datum| evaluator.track(datum))?;
         let is_accepted = match &self.scan.filter {
             Some(filter) => evaluator.is_true(filter, &row)?,
             None => true,
@@ -119,16 +121,20 @@ impl Cursor for HistoryCursor {
         let mut rows = Vec::new();
         while let Some(range) = waiting.pop() {
             let (mut last, mut result) = (None, Ok(()));
+            let mut bytes = 0;
             let after = self.after.take();
             history.scan_versions(&range, after, &mut |key, version| {
                 match self.accept(&past, key, &version, &evaluator) {
-                    Ok(row) => rows.extend(row),
+                    Ok(row) => {
+                        bytes += row.as_deref().map_or(0, row_bytes);
+                        rows.extend(row);
+                    }
                     Err(error) => {
                         result = Err(error);
                         return ControlFlow::Break(());
                     }
                 }
-                if rows.len() < self.batch_rows {
+                if rows.len() < self.batch_rows && bytes < BATCH_BYTES_MAX {
                     return ControlFlow::Continue(());
                 }
                 last = Some((key.to_vec(), version.row.version));

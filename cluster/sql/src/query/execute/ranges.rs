@@ -153,6 +153,11 @@ fn any_prefixes(
     let Datum::Array(elements) = evaluator.evaluate(&array.value, &[])? else {
         return Ok(Vec::new());
     };
+    let key_bytes = prefix.as_bytes().len() + size_of::<Target>();
+    let _memory = evaluator
+        .run
+        .budget
+        .reserve(elements.elements().len().saturating_mul(key_bytes))?;
     let elements = elements
         .elements()
         .iter()

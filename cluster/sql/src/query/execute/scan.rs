@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use pyralog_records::ColumnValues;
+use pyralog_types::size::row_bytes;
 use pyralog_types::storage::{Direction, KeyRange, StoredRow};
 use pyralog_types::{Datum, SqlError, SqlState, decode_cell};
 
@@ -22,6 +23,8 @@ pub(super) const FIRST_BATCH_ROWS: usize = 16;
 /// Maximum number of rows of a read. Too low: each read costs a search. Too high: rows are read
 /// that nobody takes.
 pub(super) const BATCH_ROWS_MAX: usize = 1_024;
+/// Size of the rows after which a read ends. Too low: as above. Too high: scans of large rows take much memory.
+pub(super) const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// Rows of a table.
 pub(super) struct ScanCursor {
@@ -126,6 +129,7 @@ impl ScanCursor {
             None => self.decode(key, stored)?,
             Some(past) => past.decode(&self.scan, key, stored, evaluator.environment)?,
         };
+        row.iter().try_for_each(|datum| evaluator.track(datum))?;
         let is_accepted = match &self.scan.filter {
             Some(filter) => evaluator.is_true(filter, &row)?,
             None => true,
@@ -160,17 +164,21 @@ impl ScanCursor {
         evaluator: &Evaluator<'_>,
     ) -> Result<Option<KeyRange>, SqlError> {
         let mut last = None;
+        let mut bytes = 0;
         let mut result = Ok(());
         let environment = evaluator.environment;
         let mut visit = |key: &[u8], stored: Option<StoredRow<'_>>| {
             match self.accept(key, stored, evaluator) {
-                Ok(row) => rows.extend(row),
+                Ok(row) => {
+                    bytes += row.as_deref().map_or(0, row_bytes);
+                    rows.extend(row);
+                }
                 Err(error) => {
                     result = Err(error);
                     return ControlFlow::Break(());
                 }
             }
-            if rows.len() < self.batch_rows {
+            if rows.len() < self.batch_rows && bytes < BATCH_BYTES_MAX {
                 return ControlFlow::Continue(());
             }
             last = Some(key.to_vec());
@@ -193,13 +201,13 @@ impl ScanCursor {
         }))
     }
 
-    /// Like [`Self::read_rows`], through an index.
+    /// Reads entries of an index. Adds their rows and the rest of the range to the targets.
     fn read_entries(
         &self,
         mut range: KeyRange,
-        rows: &mut Vec<Row>,
+        waiting: &mut Vec<Target>,
         evaluator: &Evaluator<'_>,
-    ) -> Result<Option<KeyRange>, SqlError> {
+    ) -> Result<(), SqlError> {
         let mut keys = Vec::new();
         let mut last = None;
         let storage = evaluator.environment.storage;
@@ -211,13 +219,12 @@ impl ScanCursor {
             last = Some(entry.to_vec());
             ControlFlow::Break(())
         })?;
-        for key in keys {
-            rows.extend(self.read_row(&key, evaluator)?);
-        }
-        Ok(last.map(|last| {
+        if let Some(last) = last {
             resume(&mut range, last);
-            range
-        }))
+            waiting.push(Target::Entries(range));
+        }
+        waiting.extend(keys.into_iter().rev().map(Target::Row));
+        Ok(())
     }
 }
 
@@ -273,9 +280,11 @@ impl Cursor for ScanCursor {
                 Target::Rows(range) => self
                     .read_rows(range, &mut rows, &evaluator)?
                     .map(Target::Rows),
-                Target::Entries(range) => self
-                    .read_entries(range, &mut rows, &evaluator)?
-                    .map(Target::Entries),
+                Target::Entries(range) => {
+                    self.read_entries(range, &mut waiting, &evaluator)?;
+                    self.batch_rows = (self.batch_rows * 4).min(BATCH_ROWS_MAX);
+                    None
+                }
             };
             waiting.extend(rest);
             if !rows.is_empty() {

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pyralog_types::size::row_bytes;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::{Cursor, Outer, Row, open};
@@ -31,6 +32,51 @@ pub(super) fn key_values(
     keys.iter()
         .map(|key| evaluator.evaluate(&key.value.expression, row))
         .collect()
+}
+
+/// Number and size of the keys that are sorted without a cancellation check. Too low: sorts are slower. Too high:
+/// cancellation is late.
+const RUN_LENGTH_MAX: usize = 1 << 16;
+const RUN_BYTES_MAX: usize = 4 << 20;
+
+/// Sorts items by their keys, and keeps the order of equal ones. Unlike a sort of the standard library, it can be
+/// canceled: it merges short runs. After an error, items are lost.
+pub(crate) fn sort_by<T: Default>(
+    items: &mut [T],
+    key: &impl Fn(&T) -> &[Datum],
+    compare: &impl Fn(&[Datum], &[Datum]) -> Ordering,
+    evaluator: &Evaluator<'_>,
+) -> Result<(), SqlError> {
+    if items.len() < 2 {
+        return Ok(());
+    }
+    if items.len() <= RUN_LENGTH_MAX {
+        let bytes: usize = items.iter().map(|item| row_bytes(key(item))).sum();
+        if bytes <= RUN_BYTES_MAX {
+            evaluator.count_read(bytes * items.len().ilog2() as usize)?;
+            items.sort_by(|one, two| compare(key(one), key(two)));
+            return Ok(());
+        }
+    }
+    let middle = items.len() / 2;
+    sort_by(&mut items[..middle], key, compare, evaluator)?;
+    sort_by(&mut items[middle..], key, compare, evaluator)?;
+    let left: Vec<T> = items[..middle].iter_mut().map(std::mem::take).collect();
+    let (mut merged, mut right) = (0, middle);
+    for item in left {
+        while let Some(other) = items.get(right) {
+            evaluator.count_read(row_bytes(key(other)).max(row_bytes(key(&item))))?;
+            if compare(key(&item), key(other)).is_le() {
+                break;
+            }
+            items.swap(merged, right);
+            merged += 1;
+            right += 1;
+        }
+        items[merged] = item;
+        merged += 1;
+    }
+    Ok(())
 }
 
 /// Row with its sort keys.
@@ -69,7 +115,12 @@ impl Cursor for SortCursor {
         let mut memory = run.budget.reserve(0)?;
         let mut rows: Vec<KeyedRow> = Vec::new();
         let sort = |rows: &mut Vec<KeyedRow>| {
-            rows.sort_by(|(one, _), (two, _)| compare_keys(keys, one, two));
+            sort_by(
+                rows,
+                &|(values, _)| values,
+                &|one, two| compare_keys(keys, one, two),
+                &evaluator,
+            )
         };
         while let Some(row) = self.input.next(environment, run)? {
             run.charge_row(environment)?;
@@ -81,7 +132,7 @@ impl Cursor for SortCursor {
                 && rows.len() > limit.saturating_mul(2).saturating_add(1_000)
             {
                 // Only the first rows are needed.
-                sort(&mut rows);
+                sort(&mut rows)?;
                 rows.truncate(limit);
                 memory = run.budget.reserve(0)?;
                 for (values, row) in &rows {
@@ -90,7 +141,7 @@ impl Cursor for SortCursor {
                 }
             }
         }
-        sort(&mut rows);
+        sort(&mut rows)?;
         let (sorted, _) = self.sorted.insert((rows.into_iter(), memory));
         Ok(sorted.next().map(|(_, row)| row))
     }

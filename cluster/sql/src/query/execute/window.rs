@@ -3,9 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use pyralog_types::size::{datum_bytes, row_bytes};
 use pyralog_types::{Datum, Interval, Numeric, SqlError, SqlState};
 
-use super::sort::{compare_keys, key_values};
+use super::sort::{compare_keys, key_values, sort_by};
 use super::{Cursor, Outer, Row, collect, open};
 use crate::expression::{AggregateFunction, AggregateState, Evaluator, WindowCall, WindowFunction};
 use crate::query::budget::Reservation;
@@ -42,7 +43,8 @@ impl Cursor for WindowCursor {
         memory.add(rows.len() * self.node.calls.len() * size_of::<Datum>())?;
         let mut results = Vec::new();
         for call in &self.node.calls {
-            results.push(calculate(call, &rows, &evaluator)?);
+            let result = calculate(call, &rows, &evaluator, &mut memory)?;
+            results.push(result);
         }
         for result in results {
             for (row, value) in rows.iter_mut().zip(result) {
@@ -53,6 +55,9 @@ impl Cursor for WindowCursor {
         Ok(rows.next())
     }
 }
+
+/// Function that stores the result for a row of a partition.
+type StoreResult<'a> = &'a mut dyn FnMut(usize, Datum) -> Result<(), SqlError>;
 
 /// Rows of a partition in order.
 struct Partition<'a> {
@@ -71,7 +76,9 @@ fn calculate(
     call: &WindowCall,
     rows: &[Row],
     evaluator: &Evaluator<'_>,
+    memory: &mut Reservation,
 ) -> Result<Vec<Datum>, SqlError> {
+    let mut key_memory = evaluator.run.budget.reserve(0)?;
     let mut order = Vec::with_capacity(rows.len());
     for (position, row) in rows.iter().enumerate() {
         let partition = call
@@ -79,15 +86,17 @@ fn calculate(
             .iter()
             .map(|key| evaluator.evaluate(key, row));
         let partition = partition.collect::<Result<Vec<_>, _>>()?;
-        order.push((
-            partition,
-            (position, key_values(&call.order, row, evaluator)?),
-        ));
+        let keys = key_values(&call.order, row, evaluator)?;
+        key_memory.add_row(&keys)?;
+        key_memory.add(row_bytes(&partition))?;
+        order.push((partition, (position, keys)));
     }
-    order.sort_by(|(one, (_, one_keys)), (two, (_, two_keys))| {
-        one.cmp(two)
-            .then_with(|| compare_keys(&call.order, one_keys, two_keys))
-    });
+    sort_by(
+        &mut order,
+        &|(partition, _)| partition,
+        &Ord::cmp,
+        evaluator,
+    )?;
     let mut results = vec![Datum::Null; rows.len()];
     let mut order = order.into_iter().peekable();
     while let Some((key, first)) = order.next() {
@@ -95,8 +104,14 @@ fn calculate(
         while let Some((_, member)) = order.next_if(|(next, _)| *next == key) {
             members.push(member);
         }
+        let compare = |one: &[Datum], two: &[Datum]| compare_keys(&call.order, one, two);
+        sort_by(&mut members, &|(_, keys)| keys, &compare, evaluator)?;
         let partition = Partition::new(call, rows, &members);
-        partition.calculate(evaluator, &mut results)?;
+        partition.calculate(evaluator, &mut |index, result| {
+            memory.add(datum_bytes(&result) - size_of::<Datum>())?;
+            results[members[index].0] = result;
+            Ok(())
+        })?;
     }
     Ok(results)
 }
@@ -141,13 +156,13 @@ impl<'a> Partition<'a> {
         }
     }
 
-    fn calculate(&self, evaluator: &Evaluator<'_>, results: &mut [Datum]) -> Result<(), SqlError> {
+    fn calculate(&self, evaluator: &Evaluator<'_>, store: StoreResult<'_>) -> Result<(), SqlError> {
         match self.call.function {
-            WindowFunction::Aggregate(function) => self.aggregate(function, evaluator, results),
+            WindowFunction::Aggregate(function) => self.aggregate(function, evaluator, store),
             WindowFunction::Named(name) => {
                 for index in 0..self.order.len() {
                     evaluator.run.charge_row(evaluator.environment)?;
-                    results[self.order[index].0] = self.value(name, index, evaluator)?;
+                    store(index, self.value(name, index, evaluator)?)?;
                 }
                 Ok(())
             }
@@ -158,7 +173,7 @@ impl<'a> Partition<'a> {
         &self,
         function: AggregateFunction,
         evaluator: &Evaluator<'_>,
-        results: &mut [Datum],
+        store: StoreResult<'_>,
     ) -> Result<(), SqlError> {
         let types = &self.call.types;
         // State of the last frame, which often only grows.
@@ -172,14 +187,16 @@ impl<'a> Partition<'a> {
                     if !has_exclusion && last_start == start && last_end <= end =>
                 {
                     if last_end == end {
-                        memory.add(crate::query::datum_bytes(&result))?;
-                        results[self.order[index].0] = result.clone();
+                        store(index, result.clone())?;
                         last = Some((state, start, end, result));
                         continue;
                     }
                     (state, last_end..end)
                 }
-                _ => (function.start(types), start..end),
+                _ => {
+                    memory = evaluator.run.budget.reserve(0)?;
+                    (function.start(types), start..end)
+                }
             };
             for position in self.included(index, added) {
                 evaluator.run.charge_row(evaluator.environment)?;
@@ -191,10 +208,11 @@ impl<'a> Partition<'a> {
                 }
                 let arguments = self.call.arguments.iter();
                 let arguments = arguments.map(|argument| evaluator.evaluate(argument, row));
-                state.add(&arguments.collect::<Result<Vec<_>, _>>()?, types, evaluator)?;
+                let arguments = arguments.collect::<Result<Vec<_>, _>>()?;
+                memory.add(state.add(&arguments, types, evaluator)?)?;
             }
-            let result = state.clone().finish(&[], types)?;
-            results[self.order[index].0] = result.clone();
+            let result = state.clone().finish(&[], types, evaluator)?;
+            store(index, result.clone())?;
             last = Some((state, start, end, result));
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Changes of parts of a `jsonb` value.
 
+use std::collections::BTreeSet;
+
 use pyralog_types::{Datum, Jsonb, SqlError, SqlState};
 
 use super::{item_index, jsonb, jsonb_datum, new_array, new_object};
@@ -12,7 +14,7 @@ type Outcome = Result<Datum, SqlError>;
 /// Removes keys or an item: `-`.
 pub(in crate::expression::functions) fn remove(value: &Jsonb, key: &Datum) -> Outcome {
     let keys = match key {
-        Datum::Text(key) => vec![&**key],
+        Datum::Text(key) => BTreeSet::from([&**key]),
         Datum::Array(keys) => {
             let keys = keys.elements().iter().filter(|key| !key.is_null());
             keys.map(text).collect::<Result<_, _>>()?

@@ -2,6 +2,9 @@
 
 use pyralog_types::{Jsonb, SqlError};
 
+use crate::expression::Evaluator;
+use crate::query::BYTES_PER_UNIT;
+
 /// Value of a JSON text, divided once.
 pub(super) enum JsonText<'text> {
     Object(Vec<(String, &'text str)>),
@@ -100,20 +103,24 @@ pub(super) fn find<'text>(
 }
 
 /// Returns the value without entries that are `null`.
-pub(super) fn strip_nulls(text: &str) -> Result<String, SqlError> {
-    Ok(match divide(text) {
+pub(super) fn strip_nulls(text: &str, evaluator: &Evaluator<'_>) -> Result<String, SqlError> {
+    // Each level reads its text again.
+    evaluator.charge(1 + text.len() / BYTES_PER_UNIT)?;
+    let stripped = match divide(text) {
         JsonText::Scalar(value) => value.to_owned(),
         JsonText::Array(items) => {
-            let items = items.into_iter().map(strip_nulls);
+            let items = items.into_iter().map(|item| strip_nulls(item, evaluator));
             format!("[{}]", items.collect::<Result<Vec<_>, _>>()?.join(","))
         }
         JsonText::Object(entries) => {
             let entries = entries.into_iter().filter(|(_, value)| *value != "null");
             let entries = entries.map(|(key, value)| {
                 let key = Jsonb::String(crate::expression::convert::new_text(&key));
-                Ok::<_, SqlError>(format!("{key}:{}", strip_nulls(value)?))
+                Ok::<_, SqlError>(format!("{key}:{}", strip_nulls(value, evaluator)?))
             });
             format!("{{{}}}", entries.collect::<Result<Vec<_>, _>>()?.join(","))
         }
-    })
+    };
+    evaluator.count_read(stripped.len())?;
+    Ok(stripped)
 }

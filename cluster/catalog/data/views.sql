@@ -212,8 +212,10 @@ SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname
     END AS numeric_scale,
     CASE WHEN t.oid = 1082 THEN 0
         WHEN coalesce(b.oid, t.oid) IN (1083, 1114, 1184, 1186)
-            THEN CASE WHEN m.modifier < 0 THEN 6 ELSE m.modifier END
+            THEN CASE WHEN m.modifier & 65535 = 65535 THEN 6 ELSE m.modifier & 65535 END
     END AS datetime_precision,
+    CASE WHEN t.oid = 1186 THEN upper(substring(format_type(t.oid, m.modifier) FROM ' (.*)'))
+    END AS interval_type,
     CASE WHEN o.collname IS NOT NULL THEN current_database() END AS collation_catalog,
     CASE WHEN o.collname IS NOT NULL THEN 'pg_catalog' END AS collation_schema,
     o.collname AS collation_name,

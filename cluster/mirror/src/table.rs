@@ -90,7 +90,7 @@ const COMMON_TYPES: &str = "16,17,20,21,23,25,700,701,1042,1043,1082,1083,1114,1
     2951,3807";
 
 /// Returns an SQL expression for the type in the target of a type in the source. A domain has the
-/// type below it; `char` without a length and intervals with a precision do not exist there.
+/// type below it; `char` without a length does not exist there, and intervals lose their modifier.
 fn target_type(oid: &str, modifier: &str) -> String {
     format!(
         "(SELECT CASE WHEN oid NOT IN ({COMMON_TYPES}) OR oid IN (1042, 1014) AND modifier = -1

@@ -169,7 +169,7 @@ pub(super) fn time_zones(environment: &Environment<'_>) -> Result<Vec<Row>, SqlE
     let template = Template::new("pg_timezone_names", columns, &[]);
     let now = environment.session.transaction_time();
     let zones = TimeZone::names().filter_map(|name| {
-        let offset = TimeZone::find(&name)?.offset_at(now);
+        let offset = TimeZone::from_setting(&name)?.offset_at(now);
         let interval = Interval {
             months: 0,
             days: 0,

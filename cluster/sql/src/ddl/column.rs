@@ -217,10 +217,16 @@ impl Change<'_> {
         }
         // A literal is stored as it was written, without the length or precision of the column.
         let without_modifier = match SqlType::from(&column.column_type).to_column_type() {
-            Some(column_type) if matches!(default.kind, ExprKind::Literal(_)) => Column {
-                column_type,
-                ..column.clone()
-            },
+            // The fields of an interval decide what its literal means.
+            Some(column_type)
+                if matches!(default.kind, ExprKind::Literal(_))
+                    && column_type != ColumnType::Interval(None) =>
+            {
+                Column {
+                    column_type,
+                    ..column.clone()
+                }
+            }
             _ => return Ok(default_text(default, column, &bound)),
         };
         let target = Some(&without_modifier);

@@ -53,6 +53,9 @@ pub(super) fn default_text(expr: &Expr, column: &Column, bound: &Expression) -> 
         {
             quoted_text(datum)
         }
+        (ExprKind::Literal(_), Expression::Constant(datum @ Datum::Interval(_))) => {
+            format!("{}::{}", quoted_text(datum), column.column_type)
+        }
         (ExprKind::Literal(Literal::String(_)), Expression::Constant(datum)) => {
             constant_text(datum, &SqlType::from(&column.column_type))
         }

@@ -1,6 +1,6 @@
 //! Analysis of expressions: the types of literals, and the conversions of operands.
 
-use pyralog_parser::ast::{Expr, ExprKind, Indirection, Literal, TypeName};
+use pyralog_parser::ast::{Expr, ExprKind, Indirection, TypeName};
 use pyralog_types::{Datum, Name, SqlError};
 
 use super::namespace::Namespace;
@@ -165,7 +165,13 @@ impl Analyzer<'_> {
             }
             Node::Constant(ref constant) if value.sql_type == SqlType::Unknown => {
                 let datum = match &constant.text {
-                    Some(text) => parse_text(text, target, self.environment())?,
+                    Some(text) => match explicit
+                        .and_then(|modifier| modifier.to_column_type(target))
+                    {
+                        // The fields of the type decide what the text means.
+                        Some(interval) if *target == SqlType::Interval => interval.parse(text)?,
+                        _ => parse_text(text, target, self.environment())?,
+                    },
                     None => Datum::Null,
                 };
                 value = self.constant(&datum, target)?;
@@ -438,8 +444,7 @@ impl Analyzer<'_> {
             (ExprKind::Array(elements), SqlType::Array(element)) => {
                 return self.cast_array(elements, element, modifier);
             }
-            // The fields of the type decide what the text means.
-            (ExprKind::Literal(Literal::String(_)), SqlType::Interval) => self.literal(expr)?,
+
             _ => self.analyze(value)?,
         };
         if value.sql_type.refines(&target) {

@@ -467,7 +467,7 @@ impl<'a> Transaction<'a> {
         let session = BlockSession {
             context: self.context,
             role,
-            time_zone: TimeZone::find(&definition.time_zone)
+            time_zone: TimeZone::from_setting(&definition.time_zone)
                 .ok_or_else(|| invalid("unknown time zone"))?,
             random_count: &self.random_count,
             meter: Some(self.meter),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use pyralog_parser::ast::TypeName;
-use pyralog_types::{CharacterLimit, NumericModifier, SecondsPrecision, SqlError, SqlState};
+use pyralog_types::{
+    CharacterLimit, IntervalModifier, NumericModifier, SecondsPrecision, SqlError, SqlState,
+};
 
 use super::{SqlType, TypeModifier};
 use crate::builtin;
@@ -85,7 +87,16 @@ fn unknown_type(type_name: &TypeName) -> SqlError {
 /// Checks and encodes the numbers behind the name of a type.
 pub(crate) fn type_modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModifier, SqlError> {
     let column_type = match (known, numbers) {
-        (_, []) | (SqlType::Interval, _) => return Ok(TypeModifier::NONE),
+        (_, []) | (SqlType::Interval, [IntervalModifier::ALL_FIELDS]) => {
+            return Ok(TypeModifier::NONE);
+        }
+        (SqlType::Interval, [fields] | [fields, 0..=i32::MAX]) => {
+            let found =
+                IntervalModifier::new(*fields, numbers.get(1).copied().and_then(seconds_precision));
+            pyralog_types::ColumnType::Interval(Some(
+                found.ok_or_else(|| SqlError::parameter("invalid type modifier"))?,
+            ))
+        }
         (SqlType::Char | SqlType::Varchar, [length]) => {
             let limit = u32::try_from(*length).ok().and_then(CharacterLimit::new);
             let limit = limit.ok_or_else(|| {
@@ -118,14 +129,13 @@ pub(crate) fn type_modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModi
             pyralog_types::ColumnType::Numeric(Some(found))
         }
         (SqlType::Time | SqlType::Timestamp | SqlType::Timestamptz, [digits @ 0..=i32::MAX]) => {
-            // PostgreSQL warns about larger precisions and uses 6.
-            let digits = u8::try_from(*digits).map_or(6, |digits| digits.min(6));
-            pyralog_types::ColumnType::Time(SecondsPrecision::new(digits))
+            pyralog_types::ColumnType::Time(seconds_precision(*digits))
         }
         (
             SqlType::Char
             | SqlType::Varchar
             | SqlType::Numeric
+            | SqlType::Interval
             | SqlType::Time
             | SqlType::Timestamp
             | SqlType::Timestamptz,
@@ -143,6 +153,11 @@ pub(crate) fn type_modifier(known: &SqlType, numbers: &[i32]) -> Result<TypeModi
         }
     };
     Ok(TypeModifier::of(&column_type))
+}
+
+fn seconds_precision(digits: i32) -> Option<SecondsPrecision> {
+    // PostgreSQL warns about larger precisions and uses 6.
+    SecondsPrecision::new(u8::try_from(digits.min(6)).ok()?)
 }
 
 #[cfg(test)]

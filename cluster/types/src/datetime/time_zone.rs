@@ -80,7 +80,7 @@ impl TimeZone {
 
     /// Finds a time zone by its name or POSIX form, as the setting `TimeZone` does. Here `CET` has
     /// daylight saving time, and `PST` is unknown.
-    pub fn find_name(name: &str) -> Option<Self> {
+    pub(super) fn find_name(name: &str) -> Option<Self> {
         if name.len() > NAME_BYTES_MAX {
             return None;
         }

@@ -1,6 +1,6 @@
 //! Conversion of expressions to the types that their context needs.
 
-use pyralog_parser::ast::{Expr, ExprKind, Literal, TypeName};
+use pyralog_parser::ast::{Expr, ExprKind, TypeName};
 use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 
 use super::ExpressionBinder;
@@ -30,13 +30,10 @@ impl ExpressionBinder<'_> {
         if sql_type.is_polymorphic() || sql_type == SqlType::Any {
             return Err(SqlError::unsupported(format!("a cast to {sql_type}")));
         }
-        let value = match (&expr.kind, &sql_type, name.modifiers.first()) {
+        let value = match (&expr.kind, &sql_type) {
             // The elements get the type directly, so `ARRAY[]::integer[]` has one.
-            (ExprKind::Array(elements), SqlType::Array(element), _) => {
-                self.bind_array(elements, Some(element))?
-            }
-            (ExprKind::Literal(Literal::String(text)), SqlType::Interval, Some(fields)) => {
-                super::literal::interval_literal(text, *fields)?
+            (ExprKind::Array(elements), SqlType::Array(element)) => {
+                self.bind_array(elements, Some((element, modifier)))?
             }
             _ => self.bind(expr)?,
         };
@@ -70,6 +67,7 @@ impl ExpressionBinder<'_> {
         modifier: TypeModifier,
     ) -> Result<TypedExpression, SqlError> {
         let from = value.sql_type.clone();
+        let value = parse_interval_literal(value, target, modifier)?;
         let converted = self.convert(value, target, CastContext::Explicit)?;
         let converted = converted.ok_or_else(|| {
             let message = format!("cannot cast type {from} to {target}");
@@ -87,6 +85,7 @@ impl ExpressionBinder<'_> {
         column: &str,
     ) -> Result<TypedExpression, SqlError> {
         let from = value.sql_type.clone();
+        let value = parse_interval_literal(value, target, modifier)?;
         let converted = self.convert(value, target, CastContext::Assignment)?;
         let converted = converted.ok_or_else(|| {
             let message =
@@ -196,7 +195,7 @@ impl ExpressionBinder<'_> {
     pub(super) fn bind_array(
         &mut self,
         elements: &[Expr],
-        element_type: Option<&SqlType>,
+        element_type: Option<(&SqlType, TypeModifier)>,
     ) -> Result<TypedExpression, SqlError> {
         let binder = self.binder;
         let mut values = Vec::new();
@@ -210,7 +209,7 @@ impl ExpressionBinder<'_> {
         let is_nested = values
             .iter()
             .any(|value| matches!(value.sql_type, SqlType::Array(_)));
-        if let Some(target) = element_type {
+        if let Some((target, modifier)) = element_type {
             let array_type = target.clone().array_of();
             if values.is_empty() {
                 return Ok(super::call(array::ARRAY, values, array_type));
@@ -218,7 +217,7 @@ impl ExpressionBinder<'_> {
             let target = if is_nested { &array_type } else { target };
             let converted = values
                 .into_iter()
-                .map(|value| self.cast(value, target, TypeModifier::NONE));
+                .map(|value| self.cast(value, target, modifier));
             values = converted.collect::<Result<_, _>>()?;
         } else if values.is_empty() {
             let message = "cannot determine type of empty array";
@@ -236,6 +235,28 @@ impl ExpressionBinder<'_> {
             ..super::call(array::ARRAY, values, result)
         })
     }
+}
+
+/// Parses a literal for an interval type with fields, which decide what the text means: `'1'` may be
+/// a year. Other values stay as they are.
+fn parse_interval_literal(
+    value: TypedExpression,
+    target: &SqlType,
+    modifier: TypeModifier,
+) -> Result<TypedExpression, SqlError> {
+    if let (Expression::Constant(Datum::Text(text)), SqlType::Unknown, SqlType::Interval) =
+        (&value.expression, &value.sql_type, target)
+        && let Some(column_type) = modifier.to_column_type(target)
+    {
+        let interval = column_type
+            .parse(text)
+            .map_err(|error| SqlError::from(error).about(StatementPart::Literal(text.clone())))?;
+        return Ok(TypedExpression {
+            modifier,
+            ..TypedExpression::new(Expression::Constant(interval), SqlType::Interval)
+        });
+    }
+    Ok(value)
 }
 
 /// Reports whether the meaning of a text depends on the session or catalogue.
@@ -266,7 +287,13 @@ fn is_relabeling(from: &SqlType, to: &SqlType) -> bool {
 /// Creates a call that converts a value.
 fn conversion(expression: Expression, from: SqlType, to: &SqlType) -> Expression {
     let is_string = |sql_type: &SqlType| sql_type.category() == Category::String;
-    let is_stable = has_stable_input(to)
+    // A text may be `now`.
+    let [source, target] =
+        [&from, to].map(|sql_type| sql_type.element().unwrap_or_else(|| sql_type.clone()));
+    let reads_clock = (is_string(&source) || source == SqlType::Unknown)
+        && matches!(target, SqlType::Date | SqlType::Time | SqlType::Timestamp);
+    let is_stable = reads_clock
+        || has_stable_input(to)
         || has_stable_input(&from) && (is_string(to) || matches!(to, SqlType::Array(_)))
         || matches!(from, SqlType::Timestamptz)
         || matches!(from, SqlType::Row(_) | SqlType::Record);

@@ -40,22 +40,6 @@ impl ExpressionBinder<'_> {
     }
 }
 
-/// Binds the literal of `interval '1' day`. `fields` is the mask of the type.
-pub(super) fn interval_literal(text: &str, fields: i32) -> Result<TypedExpression, SqlError> {
-    const UNITS: [(i32, &str); 6] = [
-        (12, "second"),
-        (11, "minute"),
-        (10, "hour"),
-        (3, "day"),
-        (1, "month"),
-        (2, "year"),
-    ];
-    match UNITS.iter().find(|(bit, _)| fields >> bit & 1 == 1) {
-        Some((_, unit)) if text.trim().parse::<f64>().is_ok() => string(&format!("{text} {unit}")),
-        _ => string(text),
-    }
-}
-
 fn string(text: &str) -> Result<TypedExpression, SqlError> {
     let text = pyralog_types::Text::new(text).map_err(|_| pyralog_types::InputError::Nul)?;
     let literal = Expression::Constant(Datum::Text(text));

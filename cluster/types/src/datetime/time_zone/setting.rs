@@ -1,7 +1,7 @@
 //! Values of the setting `TimeZone`.
 
-use super::{DATABASE, Rules, TimeZone, offset_text};
-use crate::datetime::{MICROS_PER_SECOND, zone};
+use super::TimeZone;
+use crate::datetime::MICROS_PER_SECOND;
 use crate::{ColumnType, Datum};
 
 /// Largest offset from UTC: less than a week.
@@ -18,31 +18,7 @@ impl TimeZone {
         if let Ok(hours) = value.trim_start().parse::<f64>() {
             return Self::from_interval(&format!("{hours} hours"));
         }
-        // The name of such a zone begins with its offset.
-        if let Some((offset, _)) = value
-            .strip_prefix('<')
-            .and_then(|rest| rest.split_once('>'))
-            && let unit = if offset.contains(':') { "" } else { " hours" }
-            && let Some(zone) = Self::from_interval(&format!("{offset}{unit}"))
-            && zone.to_string() == value
-        {
-            return Some(zone);
-        }
-        if lower == "utc" {
-            return Some(Self::UTC);
-        }
-        if let Ok(found) = DATABASE.get(value) {
-            let name = found.iana_name()?.into();
-            return Some(Self(Rules::Named(found, name)));
-        }
-        if zone::find_abbreviation(&lower).is_some() {
-            return None;
-        }
-        let name = value.to_ascii_uppercase();
-        match jiff::tz::TimeZone::posix(&name) {
-            Ok(found) => Some(Self(Rules::Named(found, name.into()))),
-            Err(_) => Self::find(&name),
-        }
+        Self::find_name(value)
     }
 
     fn from_interval(text: &str) -> Option<Self> {
@@ -53,8 +29,6 @@ impl TimeZone {
         if interval.months != 0 || interval.days != 0 || east.unsigned_abs() > OFFSET_SECONDS_MAX {
             return None;
         }
-        let (offset, opposite) = (offset_text(east), if east < 0 { '+' } else { '-' });
-        let name = format!("<{offset}>{opposite}{}", &offset[1..]);
-        Some(Self(Rules::Fixed(east, name.into())))
+        Some(Self::from_offset(east))
     }
 }

@@ -95,6 +95,12 @@ regress: ## run PostgreSQL's regression suite, and update the compatibility page
 	scripts/postgres-suites.sh "$$PYRALOG_CACHE/postgres-suites"
 	scripts/regress.py target/bin/pyralog-node "$$PYRALOG_CACHE/postgres-suites" $(if $(F),--only $(F))
 
+.PHONY: isolation
+isolation: ## run PostgreSQL's isolation specs (downloads them from Debian)
+	scripts/programs.sh pyralog-node
+	scripts/postgres-suites.sh "$$PYRALOG_CACHE/postgres-suites"
+	scripts/isolation.py target/bin/pyralog-node "$$PYRALOG_CACHE/postgres-suites"
+
 .PHONY: record-chains
 record-chains: ## record the chains that the tests replay again
 	PYRALOG_RECORD_CHAINS="$$PWD/chain/testdata/chains" scripts/nextest.sh --workspace --tests -- \

@@ -15,7 +15,7 @@ use crate::functions::Function;
 use crate::layout::{LAYOUTS, Layout};
 use crate::reference::{find_object, format_type, name_of, to_id};
 use crate::size::{relation_size, total_size};
-use crate::value::{array, text};
+use crate::value::text;
 use crate::{tables, views};
 
 /// Functions about kinds of objects that cannot exist here. They return NULL, as for any unknown id.
@@ -120,7 +120,6 @@ impl SystemCatalog for SystemTables {
             "pg_show_all_settings" => tables::settings(environment)?,
             "pg_available_extensions" => tables::available_extensions(environment),
             "pg_tablespace_location" => text(""),
-            "pg_blocking_pids" => array(Vec::new()),
             "pg_relation_is_updatable" => {
                 // As PostgreSQL counts them: bits for UPDATE, INSERT and DELETE.
                 let table = id().and_then(|own| environment.catalog.table(own));

@@ -14,9 +14,11 @@ mod class;
 mod constraint;
 mod depend;
 mod extension;
+mod lock;
 mod namespace;
 mod role;
 mod server;
+mod session;
 mod types;
 
 use std::sync::{Arc, OnceLock};
@@ -56,6 +58,7 @@ impl Source {
             "pg_authid" => Self::Catalog(role::roles),
             "pg_class" => Self::Catalog(class::classes),
             "pg_constraint" => Self::Catalog(constraint::constraints),
+            "pg_cursors" => Self::Session(session::cursors),
             "pg_database" => Self::Session(server::databases),
             "pg_db_role_setting" => Self::Catalog(role::settings),
             "pg_depend" => Self::Catalog(depend::dependencies),
@@ -64,7 +67,9 @@ impl Source {
             "pg_extension" => Self::Catalog(extension::extensions),
             "pg_index" => Self::Catalog(constraint::index_rows),
             "pg_init_privs" => Self::Catalog(class::initial_privileges),
+            "pg_locks" => Self::Session(lock::locks),
             "pg_namespace" => Self::Catalog(namespace::namespaces),
+            "pg_prepared_statements" => Self::Session(session::prepared_statements),
             "pg_rewrite" => Self::Catalog(types::rules),
             "pg_sequence" => Self::Catalog(types::sequences),
             "pg_settings" => Self::Session(server::settings),

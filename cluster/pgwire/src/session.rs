@@ -105,6 +105,12 @@ pub trait Session: Send + 'static {
     /// transaction, the session may commit before it returns a result, and retry after a conflict.
     fn on_last_statement(&mut self) {}
 
+    /// The client has given a name to the statement that was parsed last; `None` if it is empty.
+    fn on_statement_named(&mut self, _name: &str, _statement: Option<&Self::Statement>) {}
+
+    /// The client has closed a statement.
+    fn on_statement_closed(&mut self, _name: &str) {}
+
     /// Parses a string of statements without looking at the catalogue. A syntax error anywhere
     /// fails the whole string. Empty statements are left out.
     fn parse(&mut self, sql: &str) -> Result<Vec<Self::Syntax>, SqlError>;

@@ -9,10 +9,11 @@ use pyralog_sql::IsolationLevel;
 use pyralog_sql::ddl::drop_on_commit;
 use pyralog_sql::write::{WriteSet, check_deferred};
 use pyralog_types::SqlState;
-use pyralog_types::command::{Command, ErasedContent, TableId};
+use pyralog_types::command::{Command, ErasedContent, TableId, Write};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
+use crate::leader::{Operation, Output, unexpected_response};
 use crate::notifications::collect_notifications;
 use crate::session::ClientSession;
 use crate::settings::SIGN_TREE_HEAD;
@@ -161,9 +162,10 @@ impl ClientSession {
     /// Checks deferred constraints. Returns whether the transaction has changes that others can see.
     async fn check_changes(&mut self) -> Result<bool, SqlError> {
         self.drop_on_commit()?;
+        let has_restarts = !self.numbers.uncommitted().is_empty();
         let writes = &self.begin().writes;
         if writes.is_empty() && !writes.has_deferred_checks() {
-            return Ok(false);
+            return Ok(has_restarts);
         }
         Box::pin(self.repeat_until_locked(|session, snapshot| {
             let catalog = session.catalog(snapshot);
@@ -174,15 +176,32 @@ impl ClientSession {
             })
         }))
         .await?;
-        Ok(!self.begin().writes.is_empty())
+        Ok(has_restarts || !self.begin().writes.is_empty())
+    }
+
+    /// Returns the rows of the sequences that the transaction has restarted.
+    async fn sequence_writes(&mut self) -> Result<Vec<Write>, SqlError> {
+        let (client, mut writes) = (&self.client, Vec::new());
+        for (id, state) in self.numbers.uncommitted() {
+            let released = Box::pin(client.leader.call(Operation::ReleaseSequence(id))).await;
+            let Output::RowVersion(version) =
+                released.map_err(|error| client.convert_error(error))?
+            else {
+                return Err(unexpected_response().into());
+            };
+            writes.push(state.write(client.database.cluster(), id.get(), version));
+        }
+        Ok(writes)
     }
 
     /// Returns the changes of the transaction.
     async fn build_command(&mut self) -> Result<Command, SqlError> {
+        let sequences = self.sequence_writes().await?;
         let database = self.client.database.clone();
         let latest = Arc::new(database.snapshot()?);
         let transaction = self.begin();
         let mut parts = transaction.writes.to_parts()?;
+        parts.writes.extend(sequences);
         let mut written = parts.writes.iter().map(|write| write.key.table());
         let is_definition = written.any(TableId::is_catalog);
         if !transaction.writes.has_temporary() {

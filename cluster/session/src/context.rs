@@ -10,19 +10,23 @@ use std::time::Duration;
 use pyralog_catalog::SystemTables;
 use pyralog_pgwire::{Interrupt, ScramVerifier};
 use pyralog_pyramid::SequenceState;
-use pyralog_sql::catalog::{Catalog, Name, ObjectId, Relation, Sequence};
+use pyralog_sql::catalog::{Catalog, Name, ObjectId, Privileges, Relation, Sequence};
+use pyralog_sql::lock::{LockStatus, RowLockOutcome, RowLockRequest, TableLock};
 use pyralog_sql::{
-    ConnectedClient, Environment, LockStrength, LockWait, Session as _, SettingInfo, SystemCatalog,
-    SystemRelation, TransactionModes,
+    ConnectedClient, CursorStatus, Environment, IsolationLevel, LockStrength, LockWait,
+    Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation, TableLockMode,
+    TransactionModes,
 };
 use pyralog_types::{Datum, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
 use tokio::task::{JoinSet, block_in_place};
 
 use crate::changes;
+use crate::control::DeclaredCursor;
 use crate::database::{Database, now, read_error};
 use crate::leader::{
     LeaderClient, LockRequest, Operation, Output, unexpected_response, wait_blocking,
 };
+use crate::locking::LockedRows;
 use crate::locks::{LockScope, LockTarget};
 use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
@@ -63,13 +67,50 @@ impl Client {
     }
 }
 
-/// Values for `currval` and `lastval`.
+/// Values for `currval` and `lastval`, and the states of sequences that only this session sees.
 #[derive(Default)]
 pub(crate) struct SequenceValues {
     by_sequence: BTreeMap<ObjectId, i64>,
-    last: Option<i64>,
+    /// Sequence of the last `nextval`.
+    last: Option<ObjectId>,
     /// Temporary sequences.
     temporary: BTreeMap<ObjectId, SequenceState>,
+    /// Sequences that the transaction has restarted, in this order. The last entry of each is in use.
+    pub(crate) restarted: Vec<(ObjectId, SequenceState)>,
+    /// Latest catalogue when the transaction last locked a sequence.
+    locked_catalog: Option<Arc<Catalog>>,
+}
+
+impl SequenceValues {
+    /// Returns the state of a sequence, if the session keeps it.
+    fn local_state(&mut self, sequence: ObjectId) -> Option<&mut SequenceState> {
+        match self.restarted.iter_mut().rfind(|(id, _)| *id == sequence) {
+            Some((_, state)) => Some(state),
+            None => self.temporary.get_mut(&sequence),
+        }
+    }
+
+    /// Returns the states that the commit must write.
+    pub(crate) fn uncommitted(&self) -> BTreeMap<ObjectId, SequenceState> {
+        self.restarted
+            .iter()
+            .filter(|(id, _)| !id.is_temporary())
+            .copied()
+            .collect()
+    }
+
+    /// Makes `currval` and `lastval` undefined.
+    pub(crate) fn discard(&mut self) {
+        self.by_sequence.clear();
+        self.last = None;
+    }
+
+    pub(crate) fn end_transaction(&mut self, is_committed: bool) {
+        let restarted = self.restarted.drain(..);
+        self.temporary
+            .extend(restarted.filter(|(id, _)| is_committed && id.is_temporary()));
+        self.locked_catalog = None;
+    }
 }
 
 /// State of a session that a statement can use and change.
@@ -88,6 +129,10 @@ pub(crate) struct Context<'a> {
     /// Memory for the plans of stored texts, such as views.
     pub(crate) binding_memory: RefCell<Option<PoolShare>>,
     pub(crate) modes: TransactionModes,
+    pub(crate) cursors: &'a BTreeMap<Name, DeclaredCursor>,
+    pub(crate) statements: &'a BTreeMap<String, StatementStatus>,
+    pub(crate) is_in_block: bool,
+    pub(crate) locked_rows: Option<RefCell<&'a mut LockedRows>>,
 }
 
 /// Returns the error for a change in a read-only transaction.
@@ -118,11 +163,49 @@ impl Context<'_> {
         }
     }
 
+    /// Waits for transactions that alter a sequence. In a block, makes later ones wait.
+    fn lock_sequence(&self, id: ObjectId) -> Result<(), SqlError> {
+        let leader = &self.client.leader;
+        if let Some(lock) = TableLock::new(id, TableLockMode::RowExclusive)
+            && !leader.holds(lock)
+            && (self.is_in_block || leader.is_contended(lock))
+        {
+            let timeout = self.settings.borrow().current.timeout("lock_timeout");
+            wait_blocking(leader.lock_tables(&[lock], LockWait::Wait, timeout, false))?;
+            self.numbers.borrow_mut().locked_catalog =
+                Some(self.client.database.snapshot()?.catalog);
+        }
+        Ok(())
+    }
+
+    /// Returns the options of a sequence, which may have changed while the statement waited for its lock.
+    fn sequence_options(&self, id: ObjectId) -> Result<SequenceOptions, SqlError> {
+        if let Some(latest) = &self.numbers.borrow().locked_catalog
+            && latest.version > self.catalog.version
+            && let Some(Relation::Sequence(sequence)) = latest.relation(id)
+        {
+            return Ok(SequenceOptions::new(sequence));
+        }
+        Ok(SequenceOptions::new(self.sequence(id)?))
+    }
+
+    fn store_sequence(&self, id: ObjectId, new: SequenceState) -> Result<(), SqlError> {
+        let mut numbers = self.numbers.borrow_mut();
+        if let Some(state) = numbers.local_state(id) {
+            *state = new;
+        } else if id.is_temporary() {
+            numbers.temporary.insert(id, new);
+        } else {
+            self.call_leader(Operation::SetSequence(id, new))?;
+        }
+        Ok(())
+    }
+
     fn record_value(&self, sequence: ObjectId, value: i64, is_from_nextval: bool) {
         let mut numbers = self.numbers.borrow_mut();
         numbers.by_sequence.insert(sequence, value);
         if is_from_nextval {
-            numbers.last = Some(value);
+            numbers.last = Some(sequence);
         }
     }
 
@@ -324,6 +407,34 @@ impl pyralog_sql::Session for Context<'_> {
         Ok(settings.current.get(name).unwrap_or_default().into_owned())
     }
 
+    fn cursors(&self) -> Vec<CursorStatus> {
+        self.cursors
+            .values()
+            .map(|cursor| cursor.status.clone())
+            .collect()
+    }
+
+    fn prepared_statements(&self) -> Vec<StatementStatus> {
+        self.statements.values().cloned().collect()
+    }
+
+    fn isolation(&self) -> IsolationLevel {
+        self.modes
+            .isolation
+            .unwrap_or(IsolationLevel::ReadCommitted)
+    }
+
+    fn lock_row(&self, request: RowLockRequest<'_>) -> Result<RowLockOutcome, SqlError> {
+        self.lock_and_read_row(request)
+    }
+
+    fn locks(&self) -> Result<Vec<LockStatus>, SqlError> {
+        match self.call_leader(Operation::ListLocks)? {
+            Output::LockList(locks) => Ok(locks),
+            _ => Err(unexpected_response()),
+        }
+    }
+
     fn next_row_number(&self) -> Result<i64, SqlError> {
         self.client.database.next_row_number()
     }
@@ -339,11 +450,12 @@ impl pyralog_sql::Session for Context<'_> {
         if !id.is_temporary() {
             self.check_writable("nextval()")?;
         }
-        let rules = SequenceOptions::new(self.sequence(id)?);
-        let value = if id.is_temporary() {
-            let temporary = &mut self.numbers.borrow_mut().temporary;
-            let next = next_state(&rules, temporary.get(&id).copied())?;
-            temporary.insert(id, next);
+        self.lock_sequence(id)?;
+        let rules = self.sequence_options(id)?;
+        let local = self.numbers.borrow_mut().local_state(id).copied();
+        let value = if local.is_some() || id.is_temporary() {
+            let next = next_state(&rules, local)?;
+            self.store_sequence(id, next)?;
             next.last_value
         } else {
             match self.call_leader(Operation::NextValue(rules))? {
@@ -357,12 +469,21 @@ impl pyralog_sql::Session for Context<'_> {
 
     fn last_sequence_value(&self, sequence: Option<ObjectId>) -> Result<i64, SqlError> {
         let numbers = self.numbers.borrow();
-        let Some(id) = sequence else {
-            return numbers.last.ok_or_else(|| {
-                let message = "lastval is not yet defined in this session";
-                SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message)
-            });
-        };
+        let last = numbers
+            .last
+            .filter(|id| self.catalog.relation(*id).is_some());
+        let id = sequence.or(last).ok_or_else(|| {
+            let message = "lastval is not yet defined in this session";
+            SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message)
+        })?;
+        if sequence.is_none()
+            && !self
+                .catalog
+                .has_privileges(self.role(), id, Privileges::USAGE)
+        {
+            self.catalog
+                .check_privileges(self.role(), id, Privileges::SELECT)?;
+        }
         let name = &self.sequence(id)?.name;
         numbers.by_sequence.get(&id).copied().ok_or_else(|| {
             let message =
@@ -372,8 +493,9 @@ impl pyralog_sql::Session for Context<'_> {
     }
 
     fn sequence_state(&self, sequence: ObjectId) -> Result<Option<(i64, bool)>, SqlError> {
-        let state = if sequence.is_temporary() {
-            self.numbers.borrow().temporary.get(&sequence).copied()
+        let local = self.numbers.borrow_mut().local_state(sequence).copied();
+        let state = if local.is_some() || sequence.is_temporary() {
+            local
         } else {
             match self.call_leader(Operation::GetSequence(sequence))? {
                 Output::Sequence(state) => state,
@@ -381,6 +503,15 @@ impl pyralog_sql::Session for Context<'_> {
             }
         };
         Ok(state.map(|state| (state.last_value, state.is_called)))
+    }
+
+    fn restart_sequence(&self, sequence: ObjectId, last_value: i64) -> Result<(), SqlError> {
+        let state = SequenceState {
+            last_value,
+            is_called: false,
+        };
+        self.numbers.borrow_mut().restarted.push((sequence, state));
+        Ok(())
     }
 
     fn set_sequence_value(
@@ -396,12 +527,17 @@ impl pyralog_sql::Session for Context<'_> {
             last_value,
             is_called,
         };
-        if sequence.is_temporary() {
-            let temporary = &mut self.numbers.borrow_mut().temporary;
-            temporary.insert(sequence, state);
-        } else {
-            self.call_leader(Operation::SetSequence(sequence, state))?;
+        self.lock_sequence(sequence)?;
+        if let Some(Relation::Sequence(found)) = self.catalog.relation(sequence)
+            && !(found.min..=found.max).contains(&last_value)
+        {
+            let message = format!(
+                "setval: value {last_value} is out of bounds for sequence \"{}\" ({}..{})",
+                found.name, found.min, found.max
+            );
+            return Err(SqlError::new(SqlState::NUMERIC_RANGE, message));
         }
+        self.store_sequence(sequence, state)?;
         if is_called {
             self.record_value(sequence, last_value, false);
         }
@@ -544,6 +680,8 @@ impl SystemCatalog for Context<'_> {
             "backup" => return self.back_up(arguments),
             "tree_head" => return self.tree_head(arguments),
             "prove" => return self.prove(arguments),
+            "pg_blocking_pids" => return self.blocking_pids(arguments),
+            "pg_isolation_test_session_is_blocked" => return self.is_blocked_by(arguments),
             "pg_backend_pid" => return Ok(Datum::Int4(self.client.process_id)),
             "pg_cancel_backend" | "pg_terminate_backend" => {
                 let [Datum::Int4(process_id), ..] = arguments else {

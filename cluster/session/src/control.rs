@@ -5,26 +5,26 @@ use std::sync::Arc;
 use pyralog_catalog::setting_description;
 use pyralog_pgwire::session::{Column, CommandTag, Execution, SessionEvent};
 use pyralog_pgwire::{Oid, SqlError, TypeInfo};
-use pyralog_sql::catalog::Name;
+use pyralog_sql::catalog::{Name, ObjectId};
 use pyralog_sql::ddl::discard_temporary;
-use pyralog_sql::write::{Savepoint, lock_tables, set_constraints};
+use pyralog_sql::write::set_constraints;
 use pyralog_sql::{
-    CursorMove, DiscardTarget, LockStrength, SessionCommand, Syntax, TableLockMode,
-    TransactionModes, parse_statements,
+    CursorMove, CursorStatus, DiscardTarget, SessionCommand, StatementStatus, Syntax,
+    TransactionModes, TypeModifier, parse_statements, prepare_arguments,
 };
 use pyralog_types::size::datum_bytes;
-use pyralog_types::storage::EmptyStorage;
 use pyralog_types::{Datum, Text};
 
 use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows};
+use crate::database::now;
 use crate::notifications::ChannelCommand;
 use crate::session::ClientSession;
 use crate::settings::{canonical_name, parse_mode, setting_text};
 use crate::shared::COMMAND_SETTING;
 use crate::statement::Statement;
 use crate::transaction::{NamedSavepoint, RollbackPoint, Transaction};
-use crate::types::columns;
+use crate::types::{columns, type_info};
 
 /// Prepared statements and cursors of a session. Too low: applications fail. Too high: clients can
 /// fill the memory.
@@ -36,10 +36,16 @@ const FETCH_BYTES_MAX: usize = 256 << 20;
 
 /// Cursor that `DECLARE` has opened.
 pub(crate) struct DeclaredCursor {
-    cursor: Cursor,
+    /// `None` after an error.
+    cursor: Option<Cursor>,
+    pub(crate) status: CursorStatus,
+    /// Set for `NO SCROLL`.
+    is_forward_only: bool,
+    /// Unset before the first row and after the last one.
+    is_on_row: bool,
     pub(crate) columns: Vec<Column>,
     /// Point in the transaction. A rollback to an earlier one closes the cursor.
-    opened_at: Savepoint,
+    opened_at: u64,
 }
 
 type Executed = Result<Execution<Cursor>, SqlError>;
@@ -70,6 +76,13 @@ fn rows(command: &'static str, rows: Vec<Vec<Datum>>) -> Execution<Cursor> {
 
 fn unsupported(what: &str) -> SqlError {
     SqlError::new("0A000", format!("{what} is not supported"))
+}
+
+fn unknown_statement(name: &Name) -> SqlError {
+    SqlError::new(
+        "26000",
+        format!("prepared statement \"{name}\" does not exist"),
+    )
 }
 
 fn unknown_cursor(name: &Name) -> SqlError {
@@ -104,6 +117,9 @@ impl ClientSession {
     ) -> Result<Option<Execution<Cursor>>, SqlError> {
         Ok(Some(match command {
             SessionCommand::Commit(is_chained) => {
+                if *is_chained {
+                    self.check_block("COMMIT AND CHAIN")?;
+                }
                 self.warn_outside_of_block();
                 let modes = self.modes();
                 let is_failed = self.check_not_failed().is_err();
@@ -116,6 +132,9 @@ impl ClientSession {
                 complete(if is_failed { "ROLLBACK" } else { "COMMIT" })
             }
             SessionCommand::Rollback(is_chained) => {
+                if *is_chained {
+                    self.check_block("ROLLBACK AND CHAIN")?;
+                }
                 self.warn_outside_of_block();
                 let modes = self.modes();
                 self.roll_back();
@@ -142,7 +161,10 @@ impl ClientSession {
             settings: self.settings.clone(),
             channel_command_count: self.channel_commands.len(),
             locks: self.client.leader.position(),
-            read_count: self.begin().locked.count(),
+            read_count: self.begin().locked.reads.count(),
+            restart_count: self.numbers.restarted.len(),
+            number: self.client.database.next_number(),
+            is_read_only: self.begin().is_read_only,
             writes: self.begin().writes.savepoint(),
         }
     }
@@ -150,9 +172,11 @@ impl ClientSession {
     /// Takes back everything that the transaction has done since a point.
     pub(crate) fn return_to(&mut self, point: RollbackPoint) {
         self.begin().writes_mut().rollback_to(point.writes);
-        self.begin().locked.truncate(point.read_count);
+        self.begin().locked.reads.truncate(point.read_count);
+        self.begin().is_read_only = point.is_read_only;
+        self.numbers.restarted.truncate(point.restart_count);
         self.cursors
-            .retain(|_, cursor| cursor.opened_at <= point.writes);
+            .retain(|_, cursor| cursor.opened_at < point.number);
         self.settings.roll_back_to(point.settings);
         self.channel_commands.truncate(point.channel_command_count);
         self.client.leader.release_since(point.locks);
@@ -175,23 +199,14 @@ impl ClientSession {
             | SessionCommand::Release(_)
             | SessionCommand::SetTransaction(_)
             | SessionCommand::SetTransactionDefaults(_)
-            | SessionCommand::SetConstraints { .. } => self.control_transaction(command),
+            | SessionCommand::SetConstraints { .. } => self.control_transaction(command).await,
             SessionCommand::LockTable { tables, mode, wait } => {
-                let strength = match mode {
-                    TableLockMode::AccessShare | TableLockMode::RowShare => None,
-                    TableLockMode::RowExclusive => Some(LockStrength::KeyShare),
-                    TableLockMode::ShareUpdateExclusive => Some(LockStrength::NoKeyUpdate),
-                    _ => Some(LockStrength::Update),
-                };
-                self.check_block("LOCK TABLE")?;
-                self.repeat_until_locked(|session, snapshot| {
-                    let catalog = session.catalog(snapshot);
-                    session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
-                        let writes = Arc::make_mut(writes.expect("the transaction has begun"));
-                        lock_tables(tables, strength, *wait, environment, writes)
-                    })
-                })
-                .await?;
+                if !self.is_implicit_block {
+                    self.check_block("LOCK TABLE")?;
+                }
+                for name in tables {
+                    self.lock_named_table(name, *mode, *wait).await?;
+                }
                 Ok(complete("LOCK TABLE"))
             }
             SessionCommand::Set { .. } | SessionCommand::Reset(_) | SessionCommand::Show(_) => {
@@ -202,34 +217,21 @@ impl ClientSession {
                 parameters,
                 statement,
             } => self.prepare_named(name, parameters, statement),
-            SessionCommand::Execute { name, parameters } => {
-                self.execute_prepared(statement, name, parameters.is_some())
+            SessionCommand::Execute {
+                name,
+                parameters: arguments,
+            } => {
+                self.execute_prepared(statement, name, arguments.as_deref(), parameters)
                     .await
             }
-            SessionCommand::Deallocate(name) => {
-                match name {
-                    Some(name) => {
-                        self.statements.remove(name);
-                    }
-                    None => self.statements.clear(),
-                }
-                let tag = if name.is_some() {
-                    "DEALLOCATE"
-                } else {
-                    "DEALLOCATE ALL"
-                };
-                let name = name.as_ref().map(ToString::to_string);
-                self.events.push(SessionEvent::Deallocate(name));
-                Ok(complete(tag))
-            }
+            SessionCommand::Deallocate(name) => self.deallocate(name.as_ref()),
             SessionCommand::Declare { .. }
             | SessionCommand::Fetch { .. }
-            | SessionCommand::Close(_) => self.control_cursor(statement, command, parameters),
+            | SessionCommand::Close(_) => self.control_cursor(statement, command, parameters).await,
             SessionCommand::Discard(target) => Box::pin(self.discard(*target)).await,
             SessionCommand::Copy(copy) => {
                 let format = copy_format(copy)?;
-                let snapshot = self.begin().snapshot()?;
-                let bound = self.rebind(&statement.0, &snapshot)?;
+                let (snapshot, bound) = self.lock_and_bind(statement).await?;
                 let query = bound.statement.query();
                 let query = query.ok_or_else(|| unsupported("this COPY"))?;
                 let query = self.open(query, parameters, snapshot, None);
@@ -256,21 +258,21 @@ impl ClientSession {
             } => {
                 let has_engine = options.is_empty();
                 self.explain(statement, explained, has_engine, &parameters)
+                    .await
             }
             _ => Err(unsupported("this command")),
         }
     }
 
     /// Executes `EXPLAIN`. If the columnar engine would run the statement, a last line may say so.
-    fn explain(
+    async fn explain(
         &mut self,
         statement: &Statement,
         explained: &Syntax,
         has_engine: bool,
         parameters: &[Datum],
     ) -> Executed {
-        let snapshot = self.begin().snapshot()?;
-        let bound = self.rebind(&statement.0, &snapshot)?;
+        let (snapshot, bound) = self.lock_and_bind(statement).await?;
         let query = bound.statement.query();
         let query = query.ok_or_else(|| unsupported("this EXPLAIN"))?;
         let query = self.open(query, parameters.to_vec(), snapshot, None);
@@ -323,25 +325,82 @@ impl ClientSession {
         &mut self,
         statement: &Statement,
         name: &Name,
-        has_parameters: bool,
+        arguments: Option<&Syntax>,
+        parameters: Vec<Datum>,
     ) -> Executed {
-        let found = self.statements.get(name).cloned();
-        let found = found.ok_or_else(|| {
-            let message = format!("prepared statement \"{name}\" does not exist");
-            SqlError::new("26000", message)
-        })?;
-        let values = if has_parameters {
-            self.parameter_values(statement, &found)?
-        } else {
-            Vec::new()
-        };
-        let expected = found.0.bound.statement.parameters().len();
-        if values.len() != expected {
+        let found = self
+            .statements
+            .get(name)
+            .cloned()
+            .ok_or_else(|| unknown_statement(name))?;
+        let (own, targets) = (&statement.0.bound, found.0.bound.statement.parameters());
+        if own.columns.len() != targets.len() {
             let message = format!("wrong number of parameters for prepared statement \"{name}\"");
-            let detail = format!("Expected {expected} parameters but got {}.", values.len());
+            let detail = format!(
+                "Expected {} parameters but got {}.",
+                targets.len(),
+                own.columns.len()
+            );
             return Err(SqlError::new("42601", message).with_detail(detail));
         }
+        let mut values = Vec::new();
+        if let Some(arguments) = arguments {
+            let snapshot = self.begin().snapshot()?;
+            let (catalog, limits) = (self.catalog(&snapshot), self.client.database.limits());
+            values = self.with_environment(&catalog, &snapshot.rows, |environment, _| {
+                let query =
+                    prepare_arguments(arguments, targets, own.statement.parameters(), environment)?;
+                Ok(query.run(parameters, limits, environment)?.concat())
+            })?;
+        }
         self.dispatch(&found, values).await
+    }
+
+    /// Removes a prepared statement, or all.
+    fn deallocate(&mut self, name: Option<&Name>) -> Executed {
+        if let Some(name) = name {
+            self.statement_statuses
+                .remove(&**name)
+                .ok_or_else(|| unknown_statement(name))?;
+            self.statements.remove(name);
+        } else {
+            self.statement_statuses.clear();
+            self.statements.clear();
+        }
+        self.events
+            .push(SessionEvent::Deallocate(name.map(ToString::to_string)));
+        Ok(complete(if name.is_some() {
+            "DEALLOCATE"
+        } else {
+            "DEALLOCATE ALL"
+        }))
+    }
+
+    /// Records the name of a prepared statement.
+    pub(crate) fn add_statement_status(
+        &mut self,
+        name: &str,
+        statement: Option<&Statement>,
+        is_from_sql: bool,
+    ) {
+        let types = statement.into_iter().flat_map(|statement| {
+            let bound = &statement.0.bound;
+            bound.statement.parameters().iter().map(|sql_type| {
+                ObjectId::new(
+                    type_info(sql_type, TypeModifier::NONE, &bound.catalog)
+                        .oid
+                        .0,
+                )
+            })
+        });
+        let status = StatementStatus {
+            name: name.to_owned(),
+            text: Arc::clone(&self.text),
+            parameter_types: types.collect(),
+            is_from_sql,
+            prepared_at: now().0,
+        };
+        self.statement_statuses.insert(name.to_owned(), status);
     }
 
     async fn discard(&mut self, target: DiscardTarget) -> Executed {
@@ -351,14 +410,16 @@ impl ClientSession {
         if matches!(target, DiscardTarget::All | DiscardTarget::Temporary) {
             self.discard_temporary().await?;
         }
+        if matches!(target, DiscardTarget::All | DiscardTarget::Sequences) {
+            self.numbers.discard();
+        }
         match target {
             DiscardTarget::Plans => return Ok(complete("DISCARD PLANS")),
             DiscardTarget::Sequences => return Ok(complete("DISCARD SEQUENCES")),
             DiscardTarget::Temporary => return Ok(complete("DISCARD TEMP")),
             DiscardTarget::All => {}
         }
-        self.statements.clear();
-        self.events.push(SessionEvent::Deallocate(None));
+        self.deallocate(None)?;
         self.client.leader.unlock_all();
         self.channel_commands.push(ChannelCommand::Unlisten(None));
         self.settings.discard_all();
@@ -381,7 +442,7 @@ impl ClientSession {
         .await
     }
 
-    fn control_transaction(&mut self, command: &SessionCommand) -> Executed {
+    async fn control_transaction(&mut self, command: &SessionCommand) -> Executed {
         match command {
             SessionCommand::Begin(modes, tag) => {
                 if self.begin().is_block {
@@ -408,6 +469,7 @@ impl ClientSession {
                 self.check_block("RELEASE SAVEPOINT")?;
                 let transaction = self.begin();
                 let index = transaction.find_savepoint(name)?;
+                transaction.is_read_only = transaction.savepoints[index].point.is_read_only;
                 transaction.savepoints.truncate(index);
                 Ok(complete("RELEASE"))
             }
@@ -438,14 +500,15 @@ impl ClientSession {
                 Ok(complete("SET"))
             }
             SessionCommand::SetConstraints { names, is_deferred } => {
-                let snapshot = self.begin().snapshot()?;
-                let catalog = self.catalog(&snapshot);
-                let limits = self.client.database.limits();
-                self.with_environment(&catalog, &snapshot.rows, |environment, writes| {
-                    let writes = writes.expect("the transaction has begun");
-                    let writes = Arc::make_mut(writes);
-                    set_constraints(names, *is_deferred, limits, environment, writes)
-                })?;
+                Box::pin(self.repeat_until_locked(|session, snapshot| {
+                    let catalog = session.catalog(snapshot);
+                    let limits = session.client.database.limits();
+                    session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
+                        let writes = Arc::make_mut(writes.expect("the transaction has begun"));
+                        set_constraints(names, *is_deferred, limits, environment, writes)
+                    })
+                }))
+                .await?;
                 Ok(complete("SET CONSTRAINTS"))
             }
             _ => Err(unsupported("this command")),
@@ -514,7 +577,7 @@ impl ClientSession {
         types: &[impl std::fmt::Display],
         syntax: &Syntax,
     ) -> Executed {
-        if self.statements.contains_key(name) {
+        if self.statement_statuses.contains_key(&**name) {
             let message = format!("prepared statement \"{name}\" already exists");
             return Err(SqlError::new("42P05", message));
         }
@@ -536,42 +599,12 @@ impl ClientSession {
             return Err(unsupported("PREPARE of this statement"));
         }
         let statement = self.prepare_syntax(syntax.clone(), parameter_types)?;
+        self.add_statement_status(name, Some(&statement), true);
         self.statements.insert(name.clone(), statement);
         Ok(complete("PREPARE"))
     }
 
-    /// Evaluates the parameters of `EXECUTE`, and converts them to the types of the statement.
-    fn parameter_values(
-        &mut self,
-        execute: &Statement,
-        prepared: &Statement,
-    ) -> Result<Vec<Datum>, SqlError> {
-        let snapshot = self.begin().snapshot()?;
-        let bound = self.rebind(&execute.0, &snapshot)?;
-        let query = bound.statement.query();
-        let query = query.ok_or_else(|| unsupported("this parameter"))?;
-        let open = self.open(query, Vec::new(), snapshot, None);
-        let mut cursor = Cursor(CursorRows::Query(Box::new(open)));
-        let row = self
-            .fetch_rows(&mut cursor, 1)?
-            .rows
-            .pop()
-            .unwrap_or_default();
-        let types = prepared.0.bound.statement.parameters().iter();
-        let values = row.into_iter().zip(bound.columns.iter()).zip(types);
-        values
-            .map(|((value, column), wanted)| {
-                if column.sql_type == *wanted || value.is_null() {
-                    return Ok(value);
-                }
-                self.with_environment(&bound.catalog, &EmptyStorage, |environment, _| {
-                    wanted.parse(&value.to_string(), environment)
-                })
-            })
-            .collect()
-    }
-
-    fn control_cursor(
+    async fn control_cursor(
         &mut self,
         statement: &Statement,
         command: &SessionCommand,
@@ -579,12 +612,17 @@ impl ClientSession {
     ) -> Executed {
         match command {
             SessionCommand::Declare {
-                name, is_holdable, ..
+                name,
+                is_holdable,
+                is_scrollable,
+                ..
             } => {
                 if *is_holdable {
                     return Err(unsupported("a cursor WITH HOLD"));
                 }
-                self.check_block("DECLARE CURSOR")?;
+                if !self.is_implicit_block {
+                    self.check_block("DECLARE CURSOR")?;
+                }
                 if self.cursors.contains_key(name) {
                     let message = format!("cursor \"{name}\" already exists");
                     return Err(SqlError::new("42P03", message));
@@ -592,15 +630,22 @@ impl ClientSession {
                 if self.cursors.len() >= OBJECT_COUNT_MAX {
                     return Err(SqlError::new("54000", "too many cursors"));
                 }
-                let snapshot = self.begin().snapshot()?;
-                let bound = self.rebind(&statement.0, &snapshot)?;
+                let (snapshot, bound) = self.lock_and_bind(statement).await?;
                 let query = bound.statement.query();
                 let query = query.ok_or_else(|| unsupported("a cursor for this statement"))?;
                 let query = self.open(query, parameters, snapshot, None);
                 let cursor = DeclaredCursor {
-                    opened_at: self.begin().writes.savepoint(),
+                    opened_at: self.client.database.next_number(),
                     columns: columns(&query.columns, &query.catalog),
-                    cursor: Cursor(CursorRows::Query(Box::new(query))),
+                    cursor: Some(Cursor(CursorRows::Query(Box::new(query)))),
+                    status: CursorStatus {
+                        name: name.clone(),
+                        text: Arc::clone(&statement.0.text),
+                        is_scrollable: *is_scrollable == Some(true),
+                        created_at: now().0,
+                    },
+                    is_forward_only: *is_scrollable == Some(false),
+                    is_on_row: false,
                 };
                 self.cursors.insert(name.clone(), cursor);
                 Ok(complete("DECLARE CURSOR"))
@@ -609,50 +654,7 @@ impl ClientSession {
                 name,
                 position,
                 is_move,
-            } => {
-                let CursorMove::Relative(count) = *position else {
-                    return Err(unsupported("a cursor that scrolls"));
-                };
-                let count = usize::try_from(count)
-                    .map_err(|_| SqlError::new("55000", "cursor can only scan forward"))?;
-                let Some(mut declared) = self.cursors.remove(name) else {
-                    if !is_move {
-                        return Err(unknown_cursor(name));
-                    }
-                    return Ok(Execution::Move {
-                        portal: name.to_string(),
-                        row_count: count,
-                    });
-                };
-                let mut found = Vec::new();
-                let mut memory = self.client.database.memory().share();
-                let (mut row_count, mut bytes) = (0, 0);
-                while row_count < count {
-                    let batch = self.fetch_rows(&mut declared.cursor, count - row_count)?;
-                    row_count += batch.rows.len();
-                    bytes += batch.rows.iter().flatten().map(datum_bytes).sum::<usize>();
-                    if bytes > FETCH_BYTES_MAX && !is_move {
-                        let message = "the fetched rows exceed the limit of 256 MiB";
-                        return Err(SqlError::new("53400", message));
-                    }
-                    if !is_move {
-                        memory.grow(crate::cursor::rows_bytes(&batch.rows))?;
-                        found.extend(batch.rows);
-                    }
-                    if batch.is_last {
-                        break;
-                    }
-                }
-                self.cursors.insert(name.clone(), declared);
-                if *is_move {
-                    let tag = CommandTag::with_rows("MOVE", row_count as u64);
-                    return Ok(Execution::Complete(tag));
-                }
-                Ok(Execution::Rows {
-                    cursor: Cursor::reserved(found, memory),
-                    tag: CommandTag::with_rows("FETCH", row_count as u64),
-                })
-            }
+            } => self.move_cursor(name, *position, *is_move),
             SessionCommand::Close(Some(name)) => {
                 let closed = self.cursors.remove(name);
                 closed.ok_or_else(|| unknown_cursor(name))?;
@@ -663,6 +665,75 @@ impl ClientSession {
                 Ok(complete("CLOSE CURSOR ALL"))
             }
         }
+    }
+
+    /// Executes `FETCH` or `MOVE`.
+    fn move_cursor(&mut self, name: &Name, position: CursorMove, is_move: bool) -> Executed {
+        let scrolling = || unsupported("a cursor that scrolls");
+        let count = match position {
+            CursorMove::Relative(count) => usize::try_from(count).ok(),
+            CursorMove::Offset(_) | CursorMove::Absolute(_) => return Err(scrolling()),
+        };
+        let Some(declared) = self.cursors.get_mut(name) else {
+            if !is_move {
+                return Err(unknown_cursor(name));
+            }
+            return Ok(Execution::Move {
+                portal: name.to_string(),
+                row_count: count.ok_or_else(scrolling)?,
+            });
+        };
+        let count = match count {
+            Some(0) if is_move => {
+                return Ok(Execution::Complete(CommandTag::with_rows(
+                    "MOVE",
+                    declared.is_on_row.into(),
+                )));
+            }
+            // `FETCH 0` returns the current row again.
+            Some(count) if count > 0 || !declared.is_on_row => count,
+            _ if declared.is_forward_only => {
+                return Err(SqlError::new("55000", "cursor can only scan forward"));
+            }
+            _ => return Err(scrolling()),
+        };
+        let Some(mut cursor) = declared.cursor.take() else {
+            return Err(SqlError::new(
+                "55000",
+                format!("portal \"{name}\" cannot be run"),
+            ));
+        };
+        let mut found = Vec::new();
+        let mut memory = self.client.database.memory().share();
+        let (mut row_count, mut bytes) = (0, 0);
+        while row_count < count {
+            let batch = self.fetch_rows(&mut cursor, count - row_count)?;
+            row_count += batch.rows.len();
+            bytes += batch.rows.iter().flatten().map(datum_bytes).sum::<usize>();
+            if bytes > FETCH_BYTES_MAX && !is_move {
+                let message = "the fetched rows exceed the limit of 256 MiB";
+                return Err(SqlError::new("53400", message));
+            }
+            if !is_move {
+                memory.grow(crate::cursor::rows_bytes(&batch.rows))?;
+                found.extend(batch.rows);
+            }
+            if batch.is_last {
+                break;
+            }
+        }
+        if let Some(declared) = self.cursors.get_mut(name) {
+            declared.cursor = Some(cursor);
+            declared.is_on_row = count > 0 && row_count == count;
+        }
+        if is_move {
+            let tag = CommandTag::with_rows("MOVE", row_count as u64);
+            return Ok(Execution::Complete(tag));
+        }
+        Ok(Execution::Rows {
+            cursor: Cursor::reserved(found, memory),
+            tag: CommandTag::with_rows("FETCH", row_count as u64),
+        })
     }
 
     pub(crate) fn warn(&mut self, code: &'static str, message: &str) {
@@ -691,7 +762,7 @@ impl ClientSession {
     }
 
     pub(crate) fn check_no_block(&self, command: &str) -> Result<(), SqlError> {
-        if !self.is_in_block() {
+        if !self.is_in_block() && !self.is_implicit_block {
             return Ok(());
         }
         let message = format!("{command} cannot run inside a transaction block");

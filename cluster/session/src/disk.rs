@@ -86,7 +86,7 @@ impl Database {
                 return stopped.clone();
             }
             if self.claim_local_space(0).is_err() && self.gateway().is_some() {
-                let leader = LeaderClient::new(self.clone(), Interrupt::default());
+                let leader = LeaderClient::new(self.clone(), 0, Interrupt::default());
                 // The next check repeats a report that has failed.
                 let _ = timeout(REPORT_LIFETIME, leader.call(Operation::ReportFullDisk)).await;
             }

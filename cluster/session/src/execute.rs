@@ -83,8 +83,7 @@ impl ClientSession {
         statement: &Statement,
         parameters: Vec<Datum>,
     ) -> Result<Execution<Cursor>, SqlError> {
-        let snapshot = self.begin().snapshot()?;
-        let bound = self.rebind(&statement.0, &snapshot)?;
+        let (snapshot, bound) = self.lock_and_bind(statement).await?;
         match bound.statement.kind() {
             StatementKind::Query(query) => {
                 let candidate = self.candidate(statement, &parameters);

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! Invariants:
-//! - a transaction commits only in the [`Epoch`] in which it took its locks;
+//! - a transaction commits only in the [`Epoch`] in which it took its locks. The table locks of plain queries
+//!   and of `nextval` are exempt, because no result depends on them;
 //! - a session that holds advisory locks or listens to channels ends with its epoch.
 //!
 //! Failure model: the state is in memory, and is lost when the leader changes. Transactions with locks then fail

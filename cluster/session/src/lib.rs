@@ -18,7 +18,7 @@
 //! |---|---|---|
 //! | 1. parse the text | `parse` | `session.rs` |
 //! | 2. resolve names and types | `prepare_statement` | `prepare.rs` |
-//! | 3. catch up with the leader, take a snapshot, and choose by the kind of statement | `execute_statement` → `dispatch` | `execute.rs` |
+//! | 3. catch up with the leader, lock the tables, take a snapshot, and choose by the kind of statement | `execute_statement` → `dispatch` | `execute.rs` |
 //! | 4. a query: return its rows in batches | `open`, `fetch_rows` | `execute.rs` |
 //! | or a write: collect its changes, and lock their rows | `write` → `repeat_until_locked` → `collect_changes` | `write.rs` |
 //! | or a command, such as `BEGIN` or `SET` | `execute_command` | `control.rs` |
@@ -31,7 +31,7 @@
 //!
 //! | isolation level | snapshot | another transaction has changed a row |
 //! |---|---|---|
-//! | `READ COMMITTED` | a new one for each statement | the statement is repeated on a new snapshot |
+//! | `READ COMMITTED` | a new one for each statement | a write is repeated on a new snapshot; `FOR UPDATE` rechecks the row |
 //! | `REPEATABLE READ` | that of the first statement | the statement fails with `40001` |
 //! | `SERIALIZABLE` | that of the first statement | the statement or `COMMIT` fails with `40001` |
 //!
@@ -78,6 +78,7 @@ mod external;
 mod kind;
 mod large_read;
 mod leader;
+mod locking;
 mod locks;
 mod login;
 mod memory;

@@ -10,38 +10,33 @@
 //! Invariants:
 //! - locks that conflict are never held by two transactions at the same time;
 //! - no cycle of transactions waits for each other;
-//! - requests that wait are granted in their order, if they conflict.
+//! - requests that wait are granted in their order, if they conflict, unless this order causes a deadlock.
 //!
 //! A new request for a row waits only if a transaction holds a lock against it, like in `PostgreSQL`:
 //! a reference to a row does not wait for another transaction that waits to delete it. Requests for
 //! tables and advisory locks also wait for earlier ones in the queue.
+
+mod mode;
+mod status;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_sql::write::LockPurpose;
-use pyralog_sql::{LockStrength, LockWait};
+use pyralog_sql::catalog::ObjectId;
+use pyralog_sql::{LockStrength, LockWait, TableLockMode};
 use tokio::sync::oneshot;
 
-/// Reports whether two transactions cannot hold locks of these strengths together.
-fn conflict(first: LockStrength, second: LockStrength) -> bool {
-    use LockStrength::{KeyShare, Share, Update};
-    match (first, second) {
-        (KeyShare, other) | (other, KeyShare) => other == Update,
-        (Share, other) | (other, Share) => other != Share,
-        _ => true,
-    }
-}
+pub(crate) use self::mode::LockMode;
 
 /// Object of a lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub(crate) enum LockTarget {
     /// Row or index entry, by its key.
     Key(#[borsh(serialize_with = "write_key", deserialize_with = "read_key")] Arc<[u8]>),
-    /// Table, by the prefix of its rows.
-    Table(#[borsh(serialize_with = "write_key", deserialize_with = "read_key")] Arc<[u8]>),
+    /// Table, view or sequence.
+    Table(ObjectId),
     /// Number of an advisory lock, and whether it consists of two numbers.
     Advisory((bool, i64)),
 }
@@ -52,38 +47,6 @@ fn write_key(key: &Arc<[u8]>, writer: &mut impl io::Write) -> io::Result<()> {
 
 fn read_key(reader: &mut impl io::Read) -> io::Result<Arc<[u8]>> {
     Vec::deserialize_reader(reader).map(Arc::from)
-}
-
-/// Strength and purpose of a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub(crate) struct LockMode {
-    pub(crate) strength: LockStrength,
-    pub(crate) purpose: LockPurpose,
-}
-
-impl From<LockStrength> for LockMode {
-    fn from(strength: LockStrength) -> Self {
-        let purpose = LockPurpose::Protect;
-        Self { strength, purpose }
-    }
-}
-
-impl LockMode {
-    fn is_blocked_by(self, other: Self) -> bool {
-        match (self.purpose, other.purpose) {
-            (LockPurpose::Await, other) => other == LockPurpose::Change,
-            (_, LockPurpose::Await) => false,
-            _ => conflict(self.strength, other.strength),
-        }
-    }
-
-    /// Returns a lock that replaces both.
-    fn max(self, other: Self) -> Self {
-        Self {
-            strength: self.strength.max(other.strength),
-            purpose: self.purpose.max(other.purpose),
-        }
-    }
 }
 
 /// Number of locks of a session up to which it can take advisory ones. Too low: applications that lock
@@ -99,12 +62,22 @@ const TARGET_CAPACITY_MIN: usize = 1_024;
 pub(crate) struct LockOwner {
     member: u16,
     session: u64,
+    process_id: i32,
 }
 
 impl LockOwner {
     /// Names a session by the number of its member, and its own number there.
     pub(crate) const fn of_session(member: u16, session: u64) -> Self {
-        Self { member, session }
+        Self {
+            member,
+            session,
+            process_id: 0,
+        }
+    }
+
+    /// Adds the number by which clients know the session.
+    pub(crate) const fn with_process_id(self, process_id: i32) -> Self {
+        Self { process_id, ..self }
     }
 
     pub(crate) const fn member(self) -> u16 {
@@ -215,15 +188,12 @@ impl Holder {
     fn mode(&self) -> Option<LockMode> {
         let exclusive = (self.exclusive_count > 0).then_some(LockStrength::Update);
         let shared = (self.shared_count > 0).then_some(LockStrength::Share);
-        let session = exclusive.or(shared).map(LockMode::from);
-        match (self.transaction, session) {
-            (Some(transaction), Some(session)) => Some(transaction.max(session)),
-            (transaction, session) => transaction.or(session),
-        }
+        let session = exclusive.into_iter().chain(shared).map(LockMode::from);
+        session.chain(self.transaction).reduce(LockMode::max)
     }
 
-    fn count_mut(&mut self, strength: LockStrength) -> &mut u64 {
-        if strength > LockStrength::Share {
+    fn count_mut(&mut self, mode: LockMode) -> &mut u64 {
+        if mode == LockStrength::Update.into() {
             &mut self.exclusive_count
         } else {
             &mut self.shared_count
@@ -262,7 +232,7 @@ impl Lock {
         let queue = self.queue.iter().take(queued);
         let queue = queue.map(|waiter| (waiter.owner, waiter.mode));
         // A holder can strengthen its lock before waiting requests are granted.
-        let has_priority = mode.purpose == LockPurpose::Await || self.holders.get(owner).is_some();
+        let has_priority = mode.is_await() || self.holders.get(owner).is_some();
         let queue = queue.filter(move |_| !has_priority);
         let conflicting = holders
             .chain(queue)
@@ -283,14 +253,14 @@ impl Locks {
     }
 
     fn grant(&mut self, target: &LockTarget, owner: LockOwner, scope: LockScope, mode: LockMode) {
-        if mode.purpose == LockPurpose::Await {
+        if mode.is_await() {
             return;
         }
         let lock = self.targets.entry(target.clone()).or_default();
         let holder = lock.holders.get_or_insert(owner);
         let held = self.held.entry(owner).or_default();
         if scope == LockScope::Session {
-            *holder.count_mut(mode.strength) += 1;
+            *holder.count_mut(mode) += 1;
             held.advisory.insert(target.clone());
             return;
         }
@@ -352,26 +322,57 @@ impl Locks {
         }
     }
 
-    /// Reports whether a transaction waits for another one, directly or not.
-    fn waits_for(&self, owner: LockOwner, other: LockOwner) -> bool {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![owner]);
+    /// Returns the sessions that a session waits for. Only the first `queued_max` requests of the queue count.
+    fn blockers(&self, owner: LockOwner, queued_max: usize) -> Vec<LockOwner> {
+        let find = || {
+            let lock = self.targets.get(self.waiting.get(&owner)?)?;
+            let place = lock.queue.iter().position(|waiter| waiter.owner == owner)?;
+            Some(
+                lock.blockers(owner, lock.queue[place].mode, place.min(queued_max))
+                    .collect(),
+            )
+        };
+        find().unwrap_or_default()
+    }
+
+    /// Returns the [blockers](Self::blockers) of a session, and all sessions that they wait for, directly or not.
+    fn transitive_blockers(&self, owner: LockOwner, queued_max: usize) -> BTreeSet<LockOwner> {
+        let (mut seen, mut open) = (BTreeSet::new(), self.blockers(owner, queued_max));
         while let Some(next) = open.pop() {
-            if next == other {
-                return true;
-            }
-            if !seen.insert(next) {
-                continue;
-            }
-            let lock = self.waiting.get(&next);
-            let Some(lock) = lock.and_then(|target| self.targets.get(target)) else {
-                continue;
-            };
-            let place = lock.queue.iter().position(|waiter| waiter.owner == next);
-            if let Some(place) = place {
-                open.extend(lock.blockers(next, lock.queue[place].mode, place));
+            if seen.insert(next) {
+                open.extend(self.blockers(next, usize::MAX));
             }
         }
-        false
+        seen
+    }
+
+    /// Breaks the cycles that a new request has closed, by moving requests to the front of their queues. Returns
+    /// whether none remains.
+    fn resolve_deadlock(&mut self, owner: LockOwner) -> bool {
+        let is_in_cycle = |locks: &Self, owner, queued_max| {
+            locks
+                .transitive_blockers(owner, queued_max)
+                .contains(&owner)
+        };
+        let involved = self.transitive_blockers(owner, usize::MAX);
+        if !involved.contains(&owner) {
+            return true;
+        }
+        for other in involved {
+            // At the front, a request waits only for the holders.
+            if let Some(target) = self.waiting.get(&other).cloned()
+                && !matches!(target, LockTarget::Key(_))
+                && is_in_cycle(self, other, usize::MAX)
+                && !is_in_cycle(self, other, 0)
+                && let Some(lock) = self.targets.get_mut(&target)
+            {
+                lock.queue
+                    .make_contiguous()
+                    .sort_by_key(|waiter| waiter.owner != other);
+                self.grant_waiting(&target);
+            }
+        }
+        !is_in_cycle(self, owner, usize::MAX)
     }
 
     /// Grants a lock to all that wait for it and can have it now, in their order.
@@ -450,13 +451,6 @@ impl LockTable {
             if wait != LockWait::Wait {
                 return Err(LockError::NotAvailable);
             }
-            let is_deadlock = locks.targets.get(&target).is_some_and(|lock| {
-                let mut blockers = lock.blockers(owner, mode, usize::MAX);
-                blockers.any(|other| locks.waits_for(other, owner))
-            });
-            if is_deadlock {
-                return Err(LockError::Deadlock);
-            }
             let (granted, receiver) = oneshot::channel();
             let waiter = Waiter {
                 owner,
@@ -467,6 +461,12 @@ impl LockTable {
             let lock = locks.targets.entry(target.clone()).or_default();
             lock.queue.push_back(waiter);
             locks.waiting.insert(owner, target.clone());
+            if !locks.resolve_deadlock(owner) {
+                // The table removes requests whose channel is closed.
+                drop(receiver);
+                locks.grant_waiting(&target);
+                return Err(LockError::Deadlock);
+            }
             receiver
         };
         let mut request = QueuedRequest {
@@ -495,10 +495,24 @@ impl LockTable {
         })
     }
 
-    /// Reports whether any transaction holds locks, or waits for one.
+    /// Reports whether a request would have to wait.
+    pub(crate) fn is_blocked(&self, owner: LockOwner, target: &LockTarget, mode: LockMode) -> bool {
+        self.locks().is_blocked(owner, target, mode)
+    }
+
+    /// Reports whether any transaction holds locks other than those of a plain query, or waits for one.
     pub(crate) fn has_transactions(&self) -> bool {
         let locks = self.locks();
-        !locks.waiting.is_empty() || locks.held.values().any(|held| !held.log.is_empty())
+        let has_strong_holder = |(target, lock): (&LockTarget, &Lock)| {
+            let mut modes = lock
+                .holders
+                .iter()
+                .filter_map(|(_, holder)| holder.transaction);
+            modes.any(|mode| {
+                !matches!(target, LockTarget::Table(_)) || mode != TableLockMode::AccessShare.into()
+            })
+        };
+        !locks.waiting.is_empty() || locks.targets.iter().any(has_strong_holder)
     }
 
     /// Releases all locks of the sessions on a member.
@@ -543,9 +557,11 @@ impl LockTable {
         let target = LockTarget::Advisory(number);
         let lock = locks.targets.get_mut(&target);
         let holder = lock.and_then(|lock| lock.holders.get_mut(owner));
-        let has_lock = holder.is_some_and(|holder| *holder.count_mut(strength) > 0);
+        let has_lock = holder.is_some_and(|holder| *holder.count_mut(strength.into()) > 0);
         if has_lock {
-            locks.unlock(owner, &target, |holder| *holder.count_mut(strength) -= 1);
+            locks.unlock(owner, &target, |holder| {
+                *holder.count_mut(strength.into()) -= 1
+            });
         }
         has_lock
     }

@@ -95,6 +95,8 @@ pub struct Usage {
     pub transaction_count: usize,
     /// Sessions that wait for locks.
     pub waiting_count: usize,
+    /// Restarts of statements after concurrent changes, since the database was opened.
+    pub restart_count: usize,
     /// Memory that statements and transactions use together.
     pub memory_bytes: usize,
     /// Size of the column cache.
@@ -109,6 +111,7 @@ pub(crate) struct Monitor {
     /// Default of the setting `log_min_duration_statement`.
     log_min_duration: Option<Duration>,
     transaction_count: AtomicUsize,
+    restart_count: AtomicUsize,
 }
 
 impl Monitor {
@@ -120,6 +123,7 @@ impl Monitor {
             observer,
             log_min_duration,
             transaction_count: AtomicUsize::new(0),
+            restart_count: AtomicUsize::new(0),
         }
     }
 
@@ -129,6 +133,10 @@ impl Monitor {
 
     pub(crate) fn on_transaction_end(&self) {
         self.transaction_count.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn on_statement_restart(&self) {
+        self.restart_count.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn on_commit(&self) {
@@ -172,6 +180,7 @@ impl Database {
             session_count: self.clients().total(),
             transaction_count: self.monitor().transaction_count.load(Ordering::Relaxed),
             waiting_count: self.waiting_session_count(),
+            restart_count: self.monitor().restart_count.load(Ordering::Relaxed),
             memory_bytes: self.memory().used(),
             column_cache_bytes: self.column_cache_bytes(),
             unanchored_count: self.unanchored_count().ok(),

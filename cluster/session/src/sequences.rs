@@ -1,10 +1,14 @@
 //! Sequences. `nextval` takes effect immediately, and a rollback does not undo it. Each write
-//! reserves a range of values; a restart skips the unused ones.
+//! reserves a range of values; a restart of the server skips the unused ones.
+//!
+//! `RESTART` is a part of its transaction. The session counts on its own from then on, while a table lock keeps other
+//! sessions out, and the commit writes the row of the sequence.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use borsh::{BorshDeserialize, BorshSerialize};
+use pyralog_primitives::LeafIndex;
 use pyralog_pyramid::{PartitionSnapshot, SequenceState};
 use pyralog_sql::catalog::{ObjectId, Sequence};
 use pyralog_types::command::TableId;
@@ -70,6 +74,15 @@ struct Reserved {
     next_count: u64,
 }
 
+impl Reserved {
+    fn state(&self) -> SequenceState {
+        SequenceState {
+            last_value: self.last,
+            is_called: true,
+        }
+    }
+}
+
 impl Sequences {
     /// Takes the next number.
     pub(crate) async fn next(
@@ -94,10 +107,12 @@ impl Sequences {
         let count = reserved
             .get(&sequence.id)
             .map_or(RESERVED_MIN, |known| known.next_count);
+        // After `ALTER SEQUENCE`, some reserved numbers may be unused.
+        let taken = reserved.get(&sequence.id).map(Reserved::state);
         let mut first = 0;
         let mut rest = 0;
         update(sequence.id, source, database, |stored| {
-            first = next_state(sequence, stored)?.last_value;
+            first = next_state(sequence, taken.or(stored))?.last_value;
             rest = (count - 1).min(steps_left(sequence, first));
             let distance = i128::from(rest) * i128::from(sequence.increment);
             let last = i64::try_from(i128::from(first) + distance);
@@ -125,15 +140,31 @@ impl Sequences {
         database: &Database,
     ) -> Result<Option<SequenceState>, SqlError> {
         if let Some(reserved) = self.0.lock().await.reserved.get(&sequence) {
-            return Ok(Some(SequenceState {
-                last_value: reserved.last,
-                is_called: true,
-            }));
+            return Ok(Some(reserved.state()));
         }
         let snapshot = database.snapshot()?;
         let key = SequenceState::key(sequence.get());
         let row = snapshot.rows.get(key.as_bytes()).map_err(read_error)?;
         Ok(row.and_then(|row| SequenceState::read(row.row().values)))
+    }
+
+    /// Gives up the reserved numbers, and returns the version of the row. Any later `nextval` changes this version.
+    pub(crate) async fn release(
+        &self,
+        sequence: ObjectId,
+        database: &Database,
+    ) -> Result<Option<LeafIndex>, SqlError> {
+        let mut state = self.0.lock().await;
+        if let Some(reserved) = state.reserved.remove(&sequence) {
+            block_in_place(|| {
+                update(sequence, &mut state.source, database, |_| {
+                    Ok(reserved.state())
+                })
+            })?;
+        }
+        let (snapshot, key) = (database.snapshot()?, SequenceState::key(sequence.get()));
+        let row = snapshot.rows.get(key.as_bytes()).map_err(read_error)?;
+        Ok(row.map(|row| row.row().version))
     }
 
     /// Sets the last number, or the next one if `is_called` is unset.

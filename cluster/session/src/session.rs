@@ -18,7 +18,8 @@ use pyralog_sql::catalog::{Catalog, Name, Role};
 use pyralog_sql::ddl::add_temporary;
 use pyralog_sql::write::{RecordedStorage, WriteSet};
 use pyralog_sql::{
-    ConnectedClient, Environment, IsolationLevel, Syntax, parse_statements, parse_statements_in,
+    ConnectedClient, Environment, IsolationLevel, StatementStatus, Syntax, parse_statements,
+    parse_statements_in,
 };
 use pyralog_types::storage::Storage;
 use pyralog_types::{Datum, MemoryPool, TimeZone};
@@ -52,13 +53,15 @@ pub struct ClientSession {
     activity: Activity,
     pub(crate) transaction: Option<Transaction>,
     pub(crate) statements: BTreeMap<Name, Statement>,
+    /// Statements of `PREPARE`, and those that the protocol has named.
+    pub(crate) statement_statuses: BTreeMap<String, StatementStatus>,
     pub(crate) cursors: BTreeMap<Name, DeclaredCursor>,
     pub(crate) events: Vec<SessionEvent>,
     /// Temporary objects between two transactions.
     temporary: Option<Arc<WriteSet>>,
     /// Latest catalogue, and the same with the temporary objects.
     merged_catalog: Mutex<Option<(Arc<Catalog>, Arc<Catalog>)>>,
-    numbers: SequenceValues,
+    pub(crate) numbers: SequenceValues,
     pub(crate) source: CommandIds,
     pub(crate) copy: Option<CopyInput>,
     /// `LISTEN` and `NOTIFY` of the transaction, which run after its commit.
@@ -73,6 +76,8 @@ pub struct ClientSession {
     pub(crate) is_caught_up: bool,
     /// Whether the implicit transaction ends after the next statement.
     pub(crate) is_last_statement: bool,
+    /// Whether the client has sent several statements in one text.
+    pub(crate) is_implicit_block: bool,
 }
 
 /// `COPY … FROM STDIN` in progress.
@@ -120,7 +125,11 @@ impl ClientSession {
         database.clients().add(activity.clone(), interrupt.clone());
         Ok(Self {
             client: Client {
-                leader: Arc::new(LeaderClient::new(database.clone(), interrupt.clone())),
+                leader: Arc::new(LeaderClient::new(
+                    database.clone(),
+                    login.process_id,
+                    interrupt.clone(),
+                )),
                 database,
                 process_id: login.process_id,
                 interrupt,
@@ -132,6 +141,7 @@ impl ClientSession {
             activity,
             transaction: None,
             statements: BTreeMap::new(),
+            statement_statuses: BTreeMap::new(),
             cursors: BTreeMap::new(),
             events: Vec::new(),
             temporary: None,
@@ -145,6 +155,7 @@ impl ClientSession {
             running: None,
             is_caught_up: false,
             is_last_statement: false,
+            is_implicit_block: false,
         })
     }
 
@@ -165,6 +176,7 @@ impl ClientSession {
     /// Ends the transaction, and keeps the temporary objects.
     pub(crate) fn take_transaction(&mut self, is_committed: bool) -> Option<Transaction> {
         let mut transaction = self.transaction.take()?;
+        self.numbers.end_transaction(is_committed);
         if transaction.writes.has_temporary() {
             if transaction.writes.catalog().is_some() {
                 self.merged_catalog = Mutex::default();
@@ -241,10 +253,15 @@ impl ClientSession {
             .as_ref()
             .map_or(statement_time, |transaction| transaction.time);
         let modes = transaction.as_ref().map(|transaction| transaction.modes());
+        let is_in_block = transaction
+            .as_ref()
+            .is_some_and(|transaction| transaction.is_block);
+        let mut locked_rows = None;
         let (reads, writes) = transaction
             .map(|transaction| {
                 let is_serializable = transaction.isolation == IsolationLevel::Serializable;
                 let reads = is_serializable.then_some(&mut transaction.reads);
+                locked_rows = Some(RefCell::new(&mut transaction.locked));
                 (reads, &mut transaction.writes)
             })
             .unzip();
@@ -272,6 +289,10 @@ impl ClientSession {
             step_count: Cell::new(0),
             binding_memory: RefCell::default(),
             modes: modes.unwrap_or_default(),
+            is_in_block,
+            locked_rows,
+            cursors: &self.cursors,
+            statements: &self.statement_statuses,
         };
         let environment = Environment {
             catalog,
@@ -324,6 +345,15 @@ impl pyralog_pgwire::Session for ClientSession {
         self.is_last_statement = true;
     }
 
+    fn on_statement_named(&mut self, name: &str, statement: Option<&Statement>) {
+        self.add_statement_status(name, statement, false);
+    }
+
+    fn on_statement_closed(&mut self, name: &str) {
+        self.statement_statuses.remove(name);
+        self.statements.retain(|known, _| **known != *name);
+    }
+
     fn find_parameter(&self, sql: &str) -> Option<(String, usize)> {
         pyralog_sql::find_parameter(sql)
     }
@@ -337,6 +367,7 @@ impl pyralog_pgwire::Session for ClientSession {
         } else {
             parse_statements(sql)
         };
+        self.is_implicit_block = parsed.as_ref().is_ok_and(|statements| statements.len() > 1);
         parsed.map_err(|error| self.on_invalid_statement(error.into(), start))
     }
 
@@ -401,6 +432,7 @@ impl pyralog_pgwire::Session for ClientSession {
     }
 
     async fn commit_implicit(&mut self) -> Result<(), SqlError> {
+        self.is_implicit_block = false;
         let running = self.running.take();
         let start = Instant::now();
         let committed = self.auto_commit().await;
@@ -420,6 +452,7 @@ impl pyralog_pgwire::Session for ClientSession {
     }
 
     async fn abort(&mut self) {
+        self.is_implicit_block = false;
         self.copy = None;
         if let Some(running) = self.running.take() {
             running.fail();

@@ -1,18 +1,19 @@
 //! State of a transaction.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pyralog_pgwire::SqlError;
-use pyralog_sql::catalog::{Catalog, Name};
+use pyralog_sql::catalog::{Catalog, Name, ObjectId};
 use pyralog_sql::write::{ReadSet, Savepoint, WriteSet};
 use pyralog_sql::{IsolationLevel, TransactionModes};
 use pyralog_types::Timestamp;
 
 use crate::database::{Database, Snapshot, now};
 use crate::leader::LeaderClient;
+use crate::locking::LockedRows;
 use crate::locks::LockPosition;
 use crate::settings::SessionSettings;
-use crate::shared::LockedReads;
 use crate::statement::Statement;
 
 /// Memory for the changes of a transaction. Too low: bulk loads need several transactions. Too
@@ -35,7 +36,7 @@ pub(crate) struct Transaction {
     pub(crate) is_block: bool,
     pub(crate) is_failed: bool,
     pub(crate) is_read_only: bool,
-    /// Has no effect: no transaction waits for others before it reads.
+    /// Has no effect: each snapshot is safe, because writers are serialized in the order of their commits.
     is_deferrable: bool,
     pub(crate) isolation: IsolationLevel,
     /// Snapshot of all statements, except in `READ COMMITTED`, once the first one has run.
@@ -45,8 +46,9 @@ pub(crate) struct Transaction {
     pub(crate) writes: Arc<WriteSet>,
     /// Keys that the transaction has read, if it is serializable.
     pub(crate) reads: ReadSet,
-    /// Rows that the transaction has locked, in a shared database.
-    pub(crate) locked: LockedReads,
+    /// Relations that its queries have read, if it is serializable.
+    pub(crate) queried: BTreeSet<ObjectId>,
+    pub(crate) locked: LockedRows,
     /// Catalogue with which the first change was made.
     pub(crate) catalog: Option<Arc<Catalog>>,
     pub(crate) savepoints: Vec<NamedSavepoint>,
@@ -69,6 +71,11 @@ pub(crate) struct RollbackPoint {
     pub(crate) locks: LockPosition,
     /// Number of the locked reads, in a shared database.
     pub(crate) read_count: usize,
+    /// Number of the restarts of sequences.
+    pub(crate) restart_count: usize,
+    /// Number that is below those of all later cursors.
+    pub(crate) number: u64,
+    pub(crate) is_read_only: bool,
     pub(crate) settings: SessionSettings,
     /// Number of the [`ChannelCommand`]s.
     ///
@@ -107,7 +114,8 @@ impl Transaction {
                 Arc::new(writes.with_pool(database.memory()))
             }),
             reads: ReadSet::default(),
-            locked: LockedReads::default(),
+            queried: BTreeSet::new(),
+            locked: LockedRows::default(),
             catalog: None,
             savepoints: Vec::new(),
             only_definition: None,
@@ -122,19 +130,42 @@ impl Transaction {
 
     /// Applies the modes of `BEGIN` or `SET TRANSACTION`.
     pub(crate) fn set_modes(&mut self, modes: TransactionModes) -> Result<(), SqlError> {
-        if let Some(isolation) = modes.isolation {
-            if self.has_snapshot && isolation != self.isolation {
-                let message = "SET TRANSACTION ISOLATION LEVEL must be called before any query";
-                return Err(SqlError::new("25001", message));
-            }
-            self.isolation = isolation;
+        let is_nested = !self.savepoints.is_empty();
+        let changes_isolation = modes.isolation.is_some_and(|level| level != self.isolation);
+        let permits_writes = self.is_read_only && modes.is_read_only == Some(false);
+        let sets_deferrable = modes.is_deferrable.is_some();
+        let violations = [
+            (
+                changes_isolation && self.has_snapshot,
+                "SET TRANSACTION ISOLATION LEVEL must be called before any query",
+            ),
+            (
+                changes_isolation && is_nested,
+                "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction",
+            ),
+            (
+                permits_writes && is_nested,
+                "cannot set transaction read-write mode inside a read-only transaction",
+            ),
+            (
+                permits_writes && self.has_snapshot,
+                "transaction read-write mode must be set before any query",
+            ),
+            (
+                sets_deferrable && is_nested,
+                "SET TRANSACTION [NOT] DEFERRABLE cannot be called within a subtransaction",
+            ),
+            (
+                sets_deferrable && self.has_snapshot,
+                "SET TRANSACTION [NOT] DEFERRABLE must be called before any query",
+            ),
+        ];
+        if let Some((_, message)) = violations.into_iter().find(|(applies, _)| *applies) {
+            return Err(SqlError::new("25001", message));
         }
-        if let Some(is_read_only) = modes.is_read_only {
-            self.is_read_only = is_read_only;
-        }
-        if let Some(is_deferrable) = modes.is_deferrable {
-            self.is_deferrable = is_deferrable;
-        }
+        self.isolation = modes.isolation.unwrap_or(self.isolation);
+        self.is_read_only = modes.is_read_only.unwrap_or(self.is_read_only);
+        self.is_deferrable = modes.is_deferrable.unwrap_or(self.is_deferrable);
         Ok(())
     }
 

@@ -1,11 +1,11 @@
-//! Statements that change or lock rows: they run without locks, lock what they used, and repeat if it has changed.
+//! Statements that change rows: they run without row locks, lock what they used, and repeat if it has changed.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pyralog_pgwire::SqlError;
-use pyralog_sql::write::{LockState, RowLock};
-use pyralog_sql::{IsolationLevel, LockStrength, LockWait, StatementResult, execute, insert_rows};
+use pyralog_sql::lock::TableLock;
+use pyralog_sql::write::RowLock;
+use pyralog_sql::{IsolationLevel, LockWait, StatementResult, TableLockMode, execute, insert_rows};
 use pyralog_types::{Datum, SqlState};
 
 use crate::commands::serialization_failure;
@@ -32,23 +32,11 @@ const LOCK_BATCH_BYTES_MAX: usize = 128 << 10;
 
 /// Returns the lock that a statement requires.
 fn lock_request(key: &Arc<[u8]>, lock: &RowLock) -> LockRequest {
-    let target = match lock.state {
-        LockState::Content => LockTarget::Table(Arc::clone(key)),
-        _ => LockTarget::Key(Arc::clone(key)),
-    };
-    let mode = LockMode {
-        strength: lock.strength,
-        purpose: lock.purpose,
-    };
-    let wait = lock.wait;
-    LockRequest { target, mode, wait }
-}
-
-/// Result of locking the rows of a statement.
-enum LockOutcome {
-    Acquired,
-    /// This row is to be skipped.
-    SkipRow(Arc<[u8]>),
+    LockRequest {
+        target: LockTarget::Key(Arc::clone(key)),
+        mode: LockMode::of_row(lock.strength, lock.purpose),
+        wait: LockWait::Wait,
+    }
 }
 
 /// Comparison of the rows that a statement has used with the latest ones.
@@ -74,13 +62,10 @@ impl ClientSession {
         statement: &Statement,
         input: Input,
     ) -> Result<StatementResult, SqlError> {
-        self.begin().writes_mut().clear_skipped_rows();
         let run = |session: &mut Self, snapshot: &Arc<Snapshot>| {
             session.collect_changes(statement, &input, snapshot)
         };
-        let result = self.repeat_until_locked(run).await?;
-        self.begin().writes_mut().clear_skipped_rows();
-        Ok(result)
+        self.repeat_until_locked(run).await
     }
 
     /// Executes a statement on a snapshot, without the locks that it needs.
@@ -91,6 +76,12 @@ impl ClientSession {
         snapshot: &Snapshot,
     ) -> Result<StatementResult, SqlError> {
         let bound = self.rebind(&statement.0, snapshot)?;
+        let strongest = bound.statement.table_locks().last();
+        if self.begin().is_read_only
+            && strongest.is_some_and(|lock| lock.mode == TableLockMode::RowShare)
+        {
+            return Err(read_only("SELECT FOR UPDATE").into());
+        }
         let before = self.begin().writes.savepoint();
         let limits = self.client.database.limits();
         let result =
@@ -135,12 +126,14 @@ impl ClientSession {
         &mut self,
         mut run: impl FnMut(&mut Self, &Arc<Snapshot>) -> Result<T, SqlError> + Send,
     ) -> Result<T, SqlError> {
-        let mut held = BTreeSet::new();
         loop {
             self.client.interrupt.check()?;
             let snapshot = self.begin().snapshot()?;
             let savepoint = self.begin().writes.savepoint();
             let definition_count = self.begin().writes.definition_count();
+            let read_count = self.begin().locked.reads.count();
+            let restart_count = self.numbers.restarted.len();
+            self.begin().locked.has_missed_row = false;
             let result = run(self, &snapshot);
             let transaction = self.begin();
             if let Err(error) = &result {
@@ -154,20 +147,32 @@ impl ClientSession {
             let locks: Vec<_> = locks
                 .map(|(key, lock)| (Arc::clone(key), lock.clone()))
                 .collect();
-            if let LockOutcome::SkipRow(row) = self.lock(&locks).await? {
-                let writes = self.begin().writes_mut();
-                writes.rollback_to(savepoint);
-                writes.skip_row(row.to_vec());
-                continue;
-            }
-            let freshness = self.compare_with_latest(&snapshot, &locks, &held)?;
+            let tables: Vec<_> = transaction.writes.table_locks().iter().copied().collect();
+            let has_missed_row = transaction.locked.has_missed_row;
+            let new_tables = self.lock_tables(&tables).await?;
+            self.lock(&locks).await?;
+            // A lock from an earlier statement may be newer than the snapshot of the transaction.
+            let late_tables = if self.begin().fixed_snapshot().is_some() {
+                &tables
+            } else {
+                &new_tables
+            };
+            let freshness = if has_missed_row {
+                Freshness::Outdated
+            } else {
+                self.compare_with_latest(&snapshot, &locks, late_tables)?
+            };
             let transaction = self.begin();
             if let Freshness::Current = freshness {
                 // The chain repeats a definition on the latest rows.
                 if snapshot.catalog.is_shared
                     && transaction.writes.definition_count() == definition_count
                 {
-                    transaction.locked.add(&locks, snapshot.rows.version());
+                    transaction.locked.reads.add_rows(&locks);
+                    transaction
+                        .locked
+                        .reads
+                        .add_tables(&tables, snapshot.rows.version());
                 }
                 let has_changes =
                     !transaction.writes.is_empty() || transaction.writes.catalog().is_some();
@@ -178,11 +183,19 @@ impl ClientSession {
             }
             transaction.writes_mut().rollback_to(savepoint);
             if transaction.isolation == IsolationLevel::ReadCommitted {
-                held.extend(locks.into_iter().map(|(key, _)| key));
+                transaction.locked.reads.truncate(read_count);
+                self.numbers.restarted.truncate(restart_count);
+                self.client.database.monitor().on_statement_restart();
                 continue;
             }
             // Keys are checked against the latest rows at each level, like in PostgreSQL.
             if let Freshness::HasNewRows(latest) = freshness {
+                if self.has_queried_taken_key(&locks, &latest)? {
+                    return Err(serialization_failure(
+                        "read/write dependencies among transactions",
+                    )
+                    .into());
+                }
                 let result = run(self, &latest);
                 self.begin().writes_mut().rollback_to(savepoint);
                 if result.as_ref().is_err_and(is_key_violation) {
@@ -193,8 +206,27 @@ impl ClientSession {
         }
     }
 
+    /// Reports whether a concurrent transaction has taken a key that a query of this serializable one may have found
+    /// free. No serial order explains a unique violation then.
+    fn has_queried_taken_key(
+        &mut self,
+        locks: &[(Arc<[u8]>, RowLock)],
+        latest: &Snapshot,
+    ) -> Result<bool, pyralog_types::SqlError> {
+        let queried = &self.begin().queried;
+        for (key, lock) in locks {
+            let is_queried = queried
+                .iter()
+                .any(|table| key.starts_with(&table.get().to_be_bytes()));
+            if is_queried && !lock.state.holds(key, &latest.rows)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Locks rows and index entries, and waits for other transactions.
-    async fn lock(&mut self, locks: &[(Arc<[u8]>, RowLock)]) -> Result<LockOutcome, SqlError> {
+    async fn lock(&mut self, locks: &[(Arc<[u8]>, RowLock)]) -> Result<(), SqlError> {
         let timeout = self.settings.current.timeout("lock_timeout");
         let client = &self.client;
         let key_bytes = locks.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
@@ -204,30 +236,27 @@ impl ClientSession {
                 .iter()
                 .map(|(key, lock)| lock_request(key, lock))
                 .collect();
-            let refused = client
+            let locked = client
                 .leader
                 .lock(LockScope::Transaction, requests, timeout);
-            let refused = refused.await.map_err(|error| client.convert_error(error))?;
-            match refused.map(|index| batch.get(index)) {
-                None => {}
-                Some(Some((key, lock))) if lock.wait == LockWait::Skip => {
-                    return Ok(LockOutcome::SkipRow(Arc::clone(key)));
-                }
-                Some(_) => return Err(SqlError::new("55P03", "could not obtain lock on row")),
-            }
+            locked.await.map_err(|error| client.convert_error(error))?;
         }
-        Ok(LockOutcome::Acquired)
+        Ok(())
     }
 
     /// Compares the rows that a statement has used with the latest ones, now that they are locked.
-    /// `held` has the locks that the transaction had before the snapshot.
+    /// `late_tables` has the table locks that the transaction may have taken after the snapshot.
     fn compare_with_latest(
         &self,
         snapshot: &Snapshot,
         locks: &[(Arc<[u8]>, RowLock)],
-        held: &BTreeSet<Arc<[u8]>>,
+        late_tables: &[TableLock],
     ) -> Result<Freshness, SqlError> {
-        let Some(transaction) = self.transaction.as_ref().filter(|_| !locks.is_empty()) else {
+        let Some(transaction) = self
+            .transaction
+            .as_ref()
+            .filter(|_| !locks.is_empty() || !late_tables.is_empty())
+        else {
             return Ok(Freshness::Current);
         };
         let latest = Arc::new(self.client.database.snapshot()?);
@@ -240,13 +269,14 @@ impl ClientSession {
         if !is_catalog_fixed && !has_same_catalog {
             return Ok(Freshness::Outdated);
         }
+        if late_tables
+            .iter()
+            .any(|lock| lock.mode == TableLockMode::Share)
+        {
+            return Ok(Freshness::Outdated);
+        }
         let mut has_new_rows = false;
         for (key, lock) in locks {
-            let needs_later_snapshot =
-                lock.state == LockState::Content && lock.strength > LockStrength::KeyShare;
-            if needs_later_snapshot && !held.contains(key) {
-                return Ok(Freshness::Outdated);
-            }
             let holds = lock.state.holds(key, &latest.rows);
             let holds = holds.map_err(pyralog_types::SqlError::from)?;
             if !holds && !lock.state.is_absent() {

@@ -30,6 +30,7 @@ mod drop;
 mod encoding;
 mod index;
 mod like;
+mod lock;
 mod maintenance;
 mod name;
 mod privilege;

@@ -28,7 +28,7 @@ use self::namespace::Namespace;
 use self::print::Printer;
 use crate::catalog::{SearchPath, Table, View};
 use crate::expression::bind::Binder;
-use crate::query::{Context, Scope, table_columns};
+use crate::query::{Context, Locking, Scope, table_columns};
 use crate::session::Environment;
 use crate::stack::with_depth;
 
@@ -70,6 +70,7 @@ fn analyze_expression(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     let columns = table.map(table_columns).unwrap_or_default();
     let analyzer = Analyzer {
@@ -123,6 +124,7 @@ fn analyze_view(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     let analyzer = Analyzer {
         context,

@@ -5,6 +5,7 @@
 //! | [`catalog`] | defines tables, indexes, types, views and sequences |
 //! | [`expression`] | finds types, functions and operators, and evaluates them |
 //! | [`query`] | prepares queries and runs them over a [`Storage`](pyralog_types::storage::Storage) |
+//! | [`lock`] | names the locks that statements need |
 //! | [`columnar`] | translates queries for an engine that reads columns |
 //! | [`estimate`] | estimates rows and orders joins, for both engines |
 //! | [`shared`] | executes the commands of databases that a chain orders |
@@ -22,6 +23,7 @@ pub mod ddl;
 pub mod deparse;
 pub mod estimate;
 pub mod expression;
+pub mod lock;
 mod position;
 mod privilege;
 pub mod query;
@@ -39,11 +41,11 @@ pub use pyralog_parser::ast::{
 };
 pub use pyralog_parser::{find_parameter, parse_statements, parse_statements_in};
 pub use session::{
-    ConnectedClient, Environment, NoSystemRelations, Session, SettingInfo, SystemCatalog,
-    SystemRelation, VirtualRelation, VirtualRows,
+    ConnectedClient, CursorStatus, Environment, NoSystemRelations, Session, SettingInfo,
+    StatementStatus, SystemCatalog, SystemRelation, VirtualRelation, VirtualRows,
 };
 pub use sql_type::{Field, SqlType, TypeModifier};
 pub use statement::{
     CommandTag, PreparedStatement, StatementKind, StatementResult, execute, insert_rows,
-    prepare_statement,
+    prepare_arguments, prepare_statement,
 };

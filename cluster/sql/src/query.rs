@@ -37,8 +37,9 @@ mod scope;
 
 pub(crate) use self::as_of::PointInTime;
 pub(crate) use self::bind::{
-    BoundQuery, CHANGE_COLUMN_COUNT, Context, CteScope, OutputColumn, ResolvedNames, bind_columns,
-    bind_subquery, history_table_mut, output_name, project_sets, resolve_names, table_columns,
+    BoundQuery, CHANGE_COLUMN_COUNT, Context, CteScope, Locking, OutputColumn, ResolvedNames,
+    bind_columns, bind_subquery, history_table_mut, output_name, project_sets, resolve_names,
+    table_columns,
 };
 pub use self::budget::Limits;
 pub(crate) use self::budget::{BYTES_PER_UNIT, Reservation};

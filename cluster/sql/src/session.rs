@@ -9,7 +9,9 @@ use std::sync::Arc;
 use pyralog_types::storage::{History, Storage};
 use pyralog_types::{Datum, SqlError, SqlState, TimeZone, Timestamp};
 
+use crate::IsolationLevel;
 use crate::catalog::{Catalog, Name, ObjectId, SYSTEM_SCHEMAS, SearchPath, SystemRows, View};
+use crate::lock::{LockStatus, RowLockOutcome, RowLockRequest};
 use crate::sql_type::SqlType;
 
 /// Clock, randomness, settings and sequences of a client's session.
@@ -145,6 +147,36 @@ pub trait Session {
         Err(SqlError::unsupported("setval"))
     }
 
+    /// Sets the next number of a sequence. Unlike `setval`, this is a part of the transaction.
+    fn restart_sequence(&self, sequence: ObjectId, value: i64) -> Result<(), SqlError> {
+        self.set_sequence_value(sequence, value, false)
+    }
+
+    /// Returns the cursors that the session has declared.
+    fn cursors(&self) -> Vec<CursorStatus> {
+        Vec::new()
+    }
+
+    /// Returns the prepared statements of the session that have names.
+    fn prepared_statements(&self) -> Vec<StatementStatus> {
+        Vec::new()
+    }
+
+    /// Returns the isolation level of the transaction.
+    fn isolation(&self) -> IsolationLevel {
+        IsolationLevel::ReadCommitted
+    }
+
+    /// Locks a row until the transaction ends. The default suits a database without concurrent transactions.
+    fn lock_row(&self, _request: RowLockRequest<'_>) -> Result<RowLockOutcome, SqlError> {
+        Ok(RowLockOutcome::Unchanged)
+    }
+
+    /// Returns the locks of all sessions, without those of rows that nobody waits for.
+    fn locks(&self) -> Result<Vec<LockStatus>, SqlError> {
+        Ok(Vec::new())
+    }
+
     /// Returns an error if the client has canceled the statement, or its time is over. A running
     /// statement calls this regularly.
     fn check_canceled(&self) -> Result<(), SqlError> {
@@ -188,6 +220,34 @@ pub struct SettingInfo {
     pub max: Option<String>,
     /// Values of the type `enum`.
     pub choices: Option<Vec<&'static str>>,
+}
+
+/// Row of `pg_cursors`.
+#[derive(Clone, Debug)]
+pub struct CursorStatus {
+    /// Name.
+    pub name: Name,
+    /// Start of the text that has declared the cursor.
+    pub text: Arc<str>,
+    /// Set for `SCROLL`.
+    pub is_scrollable: bool,
+    /// Time of `DECLARE`.
+    pub created_at: Timestamp,
+}
+
+/// Row of `pg_prepared_statements`.
+#[derive(Clone, Debug)]
+pub struct StatementStatus {
+    /// Name.
+    pub name: String,
+    /// Start of the text that has prepared the statement.
+    pub text: Arc<str>,
+    /// Types of the parameters.
+    pub parameter_types: Vec<ObjectId>,
+    /// Set for `PREPARE`, unset for a message of the protocol.
+    pub is_from_sql: bool,
+    /// Time of the preparation.
+    pub prepared_at: Timestamp,
 }
 
 /// Client that is connected to the database.

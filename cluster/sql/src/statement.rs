@@ -24,6 +24,7 @@
 //! A session executes a statement on a trial basis: it takes a savepoint, executes, locks
 //! [`WriteSet::locks`], and compares their states with a new snapshot. If one differs, it rolls back
 //! to the savepoint and repeats the statement on the new snapshot, while it keeps the locks.
+//! [`crate::lock`] lists the other locks.
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,14 +38,16 @@ use pyralog_types::{Datum, SqlError, SqlState};
 use crate::catalog::Privileges;
 use crate::ddl::{define, maintain};
 use crate::expression::quote_identifier;
+use crate::lock::{TableLock, statement_locks};
 use crate::privilege::{RelationAccess, check_accesses};
-use crate::query::{ExplainOptions, Limits, Prepared, ResultColumn, prepare_query};
-use crate::session::Environment;
-use crate::sql_type::SqlType;
-use crate::stack::with_depth;
-use crate::write::{
-    BoundCopy, BoundWrite, LockingQuery, WriteSet, bind_copy, bind_write, prepare_locking, truncate,
+use crate::query::{
+    AssignmentTarget, ExplainOptions, Limits, Prepared, ResultColumn, prepare_assignment,
+    prepare_query,
 };
+use crate::session::Environment;
+use crate::sql_type::{SqlType, TypeModifier};
+use crate::stack::with_depth;
+use crate::write::{BoundCopy, BoundWrite, WriteSet, bind_copy, bind_write, truncate};
 
 /// Statement that was bound once and can run many times, also in several threads at once.
 ///
@@ -52,12 +55,12 @@ use crate::write::{
 #[derive(Clone, Debug)]
 pub struct PreparedStatement {
     plan: StatementPlan,
+    table_locks: Vec<TableLock>,
 }
 
 #[derive(Clone, Debug)]
 enum StatementPlan {
     Query(Prepared),
-    Locking(LockingQuery),
     Write(BoundWrite),
     Truncate(Truncate),
     /// Definition with a bound for its depth, and its text.
@@ -139,12 +142,7 @@ fn prepare(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let plan = match &syntax.node {
-        Node::Query(query) if query.locking.is_empty() => {
-            StatementPlan::Query(prepare_query(query, parameters, environment)?)
-        }
-        Node::Query(query) => {
-            StatementPlan::Locking(prepare_locking(query, parameters, environment)?)
-        }
+        Node::Query(query) => StatementPlan::Query(prepare_query(query, parameters, environment)?),
         Node::Write(write) => StatementPlan::Write(bind_write(write, parameters, environment)?),
         Node::Truncate(truncate) => StatementPlan::Truncate(truncate.clone()),
         Node::Session(command) => prepare_command(command, parameters, environment)?,
@@ -153,7 +151,15 @@ fn prepare(
             StatementPlan::Definition(definition.clone(), syntax.depth, syntax.text.clone())
         }
     };
-    let statement = PreparedStatement { plan };
+    let table_locks = match &plan {
+        StatementPlan::Query(query) | StatementPlan::Session(_, Some(query)) => {
+            statement_locks(query.accesses(), &[])
+        }
+        StatementPlan::Write(write) => statement_locks(&write.accesses, &write.targets()),
+        StatementPlan::CopyIn(_, copy) => statement_locks(&[copy.access], &[copy.access.relation]),
+        _ => Vec::new(),
+    };
+    let statement = PreparedStatement { plan, table_locks };
     statement.check_accesses(environment)?;
     Ok(statement)
 }
@@ -209,6 +215,38 @@ fn prepare_command(
     Ok(StatementPlan::Session(own, query.transpose()?))
 }
 
+/// Prepares the arguments of `EXECUTE` as a query with one row. They get the types `targets` as in an assignment.
+pub fn prepare_arguments(
+    arguments: &Syntax,
+    targets: &[SqlType],
+    parameters: &[SqlType],
+    environment: &Environment<'_>,
+) -> Result<Prepared, SqlError> {
+    let Node::Query(query) = &arguments.node else {
+        return Err(SqlError::new(
+            SqlState::INTERNAL,
+            "the arguments are no query",
+        ));
+    };
+    let targets = targets.iter().zip(1..).map(|(sql_type, number)| {
+        Some(AssignmentTarget {
+            name: format!("${number}").into(),
+            sql_type: sql_type.clone(),
+            modifier: TypeModifier::NONE,
+        })
+    });
+    let targets: Vec<_> = targets.collect();
+    let prepared = with_depth(arguments.depth, || {
+        prepare_assignment(query, &targets, parameters, environment)
+    })?;
+    if !prepared.accesses().is_empty() {
+        return Err(SqlError::unsupported(
+            "a subquery in a parameter of EXECUTE",
+        ));
+    }
+    Ok(prepared)
+}
+
 /// Executes a statement. After an error, the write set is as before.
 ///
 /// The storage of the environment is the snapshot without the changes of the transaction.
@@ -249,7 +287,6 @@ fn execute_plan(
                 ..StatementResult::new("SELECT", row_count)
             })
         }
-        StatementPlan::Locking(query) => query.run(parameters, limits, environment, writes),
         StatementPlan::Write(write) => write.run(parameters, limits, environment, writes),
         StatementPlan::Truncate(tables) => truncate(tables, limits, environment, writes),
         StatementPlan::Definition(definition, depth, text) => {
@@ -310,7 +347,6 @@ impl PreparedStatement {
             StatementPlan::Query(query) | StatementPlan::Session(_, Some(query)) => {
                 query.check_accesses(environment)
             }
-            StatementPlan::Locking(query) => query.prepared.check_accesses(environment),
             StatementPlan::Write(write) => check_accesses(&write.accesses, environment.catalog),
             StatementPlan::CopyIn(_, copy) => check_accesses(&[copy.access], environment.catalog),
             StatementPlan::Truncate(_)
@@ -324,15 +360,11 @@ impl PreparedStatement {
     fn explain(self, options: ExplainOptions) -> Result<Prepared, SqlError> {
         let (root, parameters) = match self.plan {
             StatementPlan::Query(query) => return query.explain(options),
-            StatementPlan::Write(_) | StatementPlan::Locking(_) if options.is_analyzed => {
-                let statement = "EXPLAIN ANALYZE of a statement that changes or locks rows";
+            StatementPlan::Write(_) if options.is_analyzed => {
+                let statement = "EXPLAIN ANALYZE of a statement that changes rows";
                 return Err(SqlError::unsupported(statement));
             }
             StatementPlan::Write(write) => (write.explain(options)?, write.parameters),
-            StatementPlan::Locking(query) => {
-                let parameters = query.prepared.parameters().to_vec();
-                (query.explain(options)?, parameters)
-            }
             _ => return Err(SqlError::unsupported("EXPLAIN of this statement")),
         };
         Prepared::from_explanation(&root, parameters, options)
@@ -341,10 +373,9 @@ impl PreparedStatement {
     /// Returns the kind.
     pub fn kind(&self) -> StatementKind<'_> {
         match &self.plan {
+            StatementPlan::Query(query) if query.locks_rows() => StatementKind::Write,
             StatementPlan::Query(query) => StatementKind::Query(query),
-            StatementPlan::Locking(_) | StatementPlan::Write(_) | StatementPlan::Truncate(_) => {
-                StatementKind::Write
-            }
+            StatementPlan::Write(_) | StatementPlan::Truncate(_) => StatementKind::Write,
             StatementPlan::CopyIn(command, _) => StatementKind::CopyIn(command),
             StatementPlan::Session(command, _) => StatementKind::Session(command),
             StatementPlan::Definition(..) | StatementPlan::Maintenance(_) => {
@@ -367,13 +398,17 @@ impl PreparedStatement {
         }
     }
 
+    /// Returns the locks that a session takes before the snapshot of the statement, sorted.
+    pub fn table_locks(&self) -> &[TableLock] {
+        &self.table_locks
+    }
+
     /// Returns the types of the parameters.
     pub fn parameters(&self) -> &[SqlType] {
         match &self.plan {
             StatementPlan::Query(query) | StatementPlan::Session(_, Some(query)) => {
                 query.parameters()
             }
-            StatementPlan::Locking(query) => query.prepared.parameters(),
             StatementPlan::Write(write) => &write.parameters,
             _ => &[],
         }
@@ -383,7 +418,6 @@ impl PreparedStatement {
     pub fn columns(&self) -> Option<&[ResultColumn]> {
         match &self.plan {
             StatementPlan::Query(query) => Some(query.columns()),
-            StatementPlan::Locking(query) => Some(query.columns()),
             StatementPlan::Write(write) => write.columns.as_deref(),
             StatementPlan::CopyIn(_, copy) => Some(&copy.columns),
             StatementPlan::Session(_, query) => query.as_ref().map(Prepared::columns),

@@ -19,8 +19,6 @@ mod check;
 mod deferred;
 mod errors;
 mod explain;
-mod lock;
-mod lock_table;
 mod merged;
 mod read_set;
 mod rewrite;
@@ -34,7 +32,6 @@ mod write_set;
 mod writer;
 
 pub use self::deferred::{check_deferred, set_constraints};
-pub use self::lock_table::lock_tables;
 pub use self::merged::MergedStorage;
 pub use self::read_set::{ReadSet, RecordedStorage};
 pub use self::write_set::{
@@ -42,8 +39,7 @@ pub use self::write_set::{
 };
 pub(crate) use self::{
     bind::{BoundWrite, bind_write},
-    lock::{LockingQuery, prepare_locking},
-    row::encode_row,
+    row::{decode_row, encode_row},
     rules::{TableRules, bind_rule, find_parent_key, find_table},
     run::{BoundCopy, bind_copy},
     schema::table_schema,

@@ -59,7 +59,7 @@ insert into wanted select unnest(string_to_array(
     ' pg_get_function_arguments pg_get_function_identity_arguments pg_get_function_result'
     ' pg_get_function_sqlbody pg_get_functiondef pg_get_indexdef pg_get_keywords pg_get_partition_constraintdef pg_get_partkeydef pg_get_ruledef'
     ' pg_get_serial_sequence pg_get_statisticsobjdef pg_get_statisticsobjdef_columns pg_get_triggerdef pg_get_userbyid'
-    ' pg_get_viewdef pg_has_role pg_indexes_size pg_is_in_recovery pg_is_other_temp_schema'
+    ' pg_get_viewdef pg_has_role pg_indexes_size pg_is_in_recovery pg_is_other_temp_schema pg_isolation_test_session_is_blocked'
     ' pg_my_temp_schema pg_notify pg_opclass_is_visible pg_operator_is_visible pg_opfamily_is_visible'
     ' pg_options_to_table pg_partition_ancestors pg_postmaster_start_time pg_relation_is_publishable'
     ' pg_stat_get_numscans pg_tablespace_size pg_terminate_backend'

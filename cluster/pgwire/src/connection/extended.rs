@@ -97,6 +97,10 @@ impl<S: Session> Connection<'_, S> {
             }
             None => None,
         };
+        if !name.is_empty() {
+            let statement = statement.as_ref().map(|prepared| &prepared.statement);
+            self.session.on_statement_named(&name, statement);
+        }
         self.statements.insert(name, statement.map(Arc::new), bytes);
         self.put_events()?;
         self.stream
@@ -367,6 +371,7 @@ impl<S: Session> Connection<'_, S> {
         let name = close.name.as_deref().unwrap_or_default();
         if close.target_type == b'S' {
             self.statements.remove(name);
+            self.session.on_statement_closed(name);
         } else {
             self.portals.remove(name);
         }

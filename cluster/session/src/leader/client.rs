@@ -1,12 +1,14 @@
 //! The [`LeaderClient`]: requests of one session, and the epoch to which they bind it.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use pyralog_pgwire::Interrupt;
-use pyralog_sql::LockStrength;
+use pyralog_sql::lock::TableLock;
+use pyralog_sql::{LockStrength, LockWait, TableLockMode};
 use pyralog_types::command::{Command, CommandId};
 use pyralog_types::{SqlError, SqlState};
 use tokio::runtime::Handle;
@@ -19,7 +21,7 @@ use super::{CallError, Epoch, Gateway, Unavailable};
 use crate::commands::serialization_failure;
 use crate::database::{Database, read_error};
 use crate::kind::Topology;
-use crate::locks::{LockError, LockOwner, LockPosition, LockScope};
+use crate::locks::{LockError, LockOwner, LockPosition, LockScope, LockTarget};
 
 /// Number of epochs in which a request is tried. Too low: statements fail during an election. Too high: they
 /// wait for long if leaders fail again and again.
@@ -33,6 +35,7 @@ pub(crate) struct LeaderClient {
     database: Database,
     /// Number of the session on this member.
     session: u64,
+    process_id: i32,
     interrupt: Interrupt,
     state: Mutex<State>,
 }
@@ -42,7 +45,11 @@ pub(crate) struct LeaderClient {
 struct State {
     /// Epoch in which the session got what it holds; `None` if it holds nothing, or there is no cluster.
     epoch: Option<Epoch>,
-    /// Whether the transaction may hold locks or object ids.
+    /// Epoch of the last request for locks, also for those that do not bind the session to it.
+    lock_epoch: Option<Epoch>,
+    /// Table locks of the transaction, each with the position after it.
+    tables: BTreeMap<TableLock, LockPosition>,
+    /// Whether the transaction may hold object ids, or locks that bind it to the epoch.
     is_held_by_transaction: bool,
     position: LockPosition,
     has_session_locks: bool,
@@ -62,9 +69,10 @@ pub(crate) fn wait_blocking<T>(future: impl Future<Output = T>) -> T {
 }
 
 impl LeaderClient {
-    pub(crate) fn new(database: Database, interrupt: Interrupt) -> Self {
+    pub(crate) fn new(database: Database, process_id: i32, interrupt: Interrupt) -> Self {
         Self {
             session: database.next_number(),
+            process_id,
             database,
             interrupt,
             state: Mutex::default(),
@@ -76,12 +84,13 @@ impl LeaderClient {
     }
 
     fn owner(&self) -> LockOwner {
-        LockOwner::of_session(0, self.session)
+        LockOwner::of_session(0, self.session).with_process_id(self.process_id)
     }
 
     fn request(&self, operation: Operation, has_leader_state: bool) -> Request {
         Request {
             session: self.session,
+            process_id: self.process_id,
             operation,
             has_leader_state,
             notifications: Vec::new(),
@@ -111,7 +120,10 @@ impl LeaderClient {
     pub(crate) async fn call(&self, operation: Operation) -> Result<Output, SqlError> {
         let acquires_state = matches!(
             operation,
-            Operation::Lock { .. } | Operation::ReserveObjectIds(_)
+            Operation::Lock {
+                binds_epoch: true,
+                ..
+            } | Operation::ReserveObjectIds(_)
         );
         let gateway = match self.database.topology() {
             Topology::Cluster(gateway) => gateway,
@@ -133,8 +145,13 @@ impl LeaderClient {
             let response = self.cancel_on_interrupt(send(operation.clone()), cancel);
             match response.await {
                 Ok(response) => {
+                    let mut state = self.state();
+                    if matches!(operation, Operation::Lock { .. })
+                        && state.lock_epoch.replace(epoch) != Some(epoch)
+                    {
+                        state.tables.clear();
+                    }
                     if acquires_state {
-                        let mut state = self.state();
                         (state.epoch, state.is_held_by_transaction) = (Some(epoch), true);
                     }
                     return Ok(response.0?);
@@ -175,12 +192,71 @@ impl LeaderClient {
         locks: Vec<LockRequest>,
         timeout: Option<Duration>,
     ) -> Result<Option<usize>, SqlError> {
-        let timeout_ms = timeout.and_then(|timeout| timeout.as_millis().try_into().ok());
-        let operation = Operation::Lock {
+        self.request_locks(Operation::Lock {
             scope,
             locks,
-            timeout_ms,
+            timeout_ms: to_millis(timeout),
+            binds_epoch: true,
+        })
+        .await
+    }
+
+    /// Reports whether the transaction holds a table lock. A writer needs no further lock to read.
+    pub(crate) fn holds(&self, lock: TableLock) -> bool {
+        let tables = &self.state().tables;
+        let written = TableLock {
+            mode: TableLockMode::RowExclusive,
+            ..lock
         };
+        tables.contains_key(&lock)
+            || lock.mode == TableLockMode::AccessShare && tables.contains_key(&written)
+    }
+
+    /// Reports whether a table lock is known to be unavailable. A member of a cluster does not know.
+    pub(crate) fn is_contended(&self, lock: TableLock) -> bool {
+        match self.database.topology() {
+            Topology::Single(service) => service.locks.is_blocked(
+                self.owner(),
+                &LockTarget::Table(lock.relation),
+                lock.mode.into(),
+            ),
+            Topology::Cluster(_) => false,
+        }
+    }
+
+    /// Like [`Self::lock`], for relations. Without `binds_epoch`, the transaction survives their loss in a failover.
+    pub(crate) async fn lock_tables(
+        &self,
+        tables: &[TableLock],
+        wait: LockWait,
+        timeout: Option<Duration>,
+        binds_epoch: bool,
+    ) -> Result<Option<usize>, SqlError> {
+        let locks = tables
+            .iter()
+            .map(|lock| LockRequest {
+                target: LockTarget::Table(lock.relation),
+                mode: lock.mode.into(),
+                wait,
+            })
+            .collect();
+        let operation = Operation::Lock {
+            scope: LockScope::Transaction,
+            locks,
+            timeout_ms: to_millis(timeout),
+            binds_epoch,
+        };
+        let refused = self.request_locks(operation).await?;
+        if refused.is_none() {
+            let state = &mut *self.state();
+            for lock in tables {
+                state.tables.entry(*lock).or_insert(state.position);
+            }
+        }
+        Ok(refused)
+    }
+
+    async fn request_locks(&self, operation: Operation) -> Result<Option<usize>, SqlError> {
         let Some((index, error)) = self.change_locks(operation).await? else {
             return Ok(None);
         };
@@ -241,6 +317,7 @@ impl LeaderClient {
             Topology::Cluster(_) => {}
         }
         state.position = state.position.min(position);
+        state.tables.retain(|_, after| *after <= position);
     }
 
     /// Releases the locks of the transaction.
@@ -265,7 +342,7 @@ impl LeaderClient {
 
     /// Sends a release in the background, after earlier ones. If it fails, the epoch has ended with all its locks.
     fn send_release(&self, gateway: &Arc<dyn Gateway>, state: &mut State, operation: Operation) {
-        let (Some(epoch), Ok(runtime)) = (state.epoch, Handle::try_current()) else {
+        let (Some(epoch), Ok(runtime)) = (state.lock_epoch, Handle::try_current()) else {
             return;
         };
         let (gateway, earlier) = (Arc::clone(gateway), state.release.take());
@@ -333,7 +410,8 @@ impl LeaderClient {
             };
         };
         let notifications = notifications();
-        let has_locks = self.position() > LockPosition::default();
+        let has_locks =
+            self.position() > LockPosition::default() && self.state().is_held_by_transaction;
         if command.is_none() && notifications.is_empty() && !has_locks {
             return Ok(());
         }
@@ -383,6 +461,10 @@ impl From<Unavailable> for SqlError {
         Self::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
             .with_hint("Try again, or connect to another member.")
     }
+}
+
+fn to_millis(timeout: Option<Duration>) -> Option<u64> {
+    timeout?.as_millis().try_into().ok()
 }
 
 fn failover() -> SqlError {

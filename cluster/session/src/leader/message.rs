@@ -5,6 +5,7 @@ use pyralog_primitives::LeafIndex;
 use pyralog_pyramid::ArchiveRun;
 use pyralog_pyramid::{LatestBits, SequenceState};
 use pyralog_sql::catalog::ObjectId;
+use pyralog_sql::lock::LockStatus;
 use pyralog_sql::{LockStrength, LockWait};
 use pyralog_types::command::Command;
 use pyralog_types::{SqlError, SqlState};
@@ -17,6 +18,7 @@ use crate::sequences::SequenceOptions;
 pub struct Request {
     /// Number of the session on its member.
     pub(super) session: u64,
+    pub(super) process_id: i32,
     pub(super) operation: Operation,
     /// Whether the session holds something that it loses with its epoch.
     pub(super) has_leader_state: bool,
@@ -57,6 +59,8 @@ pub(crate) enum Operation {
         locks: Vec<LockRequest>,
         /// Maximum time that each of them waits.
         timeout_ms: Option<u64>,
+        /// Whether the transaction fails if it loses the locks in a failover.
+        binds_epoch: bool,
     },
     /// Cancels the request of the session that waits, if there is one.
     Cancel,
@@ -64,11 +68,16 @@ pub(crate) enum Operation {
     /// Releases a session-level advisory lock once.
     Unlock((bool, i64), LockStrength),
     UnlockAll,
+    ListLocks,
+    /// Lists the sessions that the one with this process id waits for.
+    ListBlockers(i32),
     /// Applies the changes of the transaction, if it has any, and releases its locks.
     Commit(Option<Box<Command>>),
     NextValue(SequenceOptions),
     GetSequence(ObjectId),
     SetSequence(ObjectId, SequenceState),
+    /// Gives up the reserved numbers of a sequence, so that a transaction can replace its row.
+    ReleaseSequence(ObjectId),
     /// Reserves ids for the new objects of a statement, from this one at least.
     ReserveObjectIds(ObjectId),
     Anchor,
@@ -104,6 +113,9 @@ impl Response {
 pub(crate) enum Output {
     Done,
     Locks(LockResult),
+    LockList(Vec<LockStatus>),
+    ProcessIds(Vec<i32>),
+    RowVersion(Option<LeafIndex>),
     Value(i64),
     Sequence(Option<SequenceState>),
     ObjectId(ObjectId),

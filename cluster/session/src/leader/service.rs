@@ -67,7 +67,8 @@ impl LeaderService {
         member: u16,
         request: Request,
     ) -> Result<Response, LeadershipLost> {
-        let owner = LockOwner::of_session(member, request.session);
+        let owner =
+            LockOwner::of_session(member, request.session).with_process_id(request.process_id);
         let output = self.execute(database, owner, request.operation).await;
         let lost = [
             SqlState::ADMIN_SHUTDOWN,
@@ -106,6 +107,7 @@ impl LeaderService {
                 scope,
                 locks,
                 timeout_ms,
+                ..
             } => {
                 let timeout = timeout_ms.map(Duration::from_millis);
                 let locked = self.lock(owner, scope, &locks, timeout).await;
@@ -119,6 +121,10 @@ impl LeaderService {
             Operation::Cancel => drop(self.waiting().remove(&owner)),
             Operation::ReleaseSince(position) => self.locks.release_since(owner, position),
             Operation::UnlockAll => self.locks.unlock_all(owner),
+            Operation::ListLocks => return self.locks.list().map(Output::LockList),
+            Operation::ListBlockers(process_id) => {
+                return Ok(Output::ProcessIds(self.locks.list_blockers(process_id)));
+            }
             Operation::Commit(command) => {
                 let applied = match command {
                     Some(command) => Box::pin(database.apply(*command)).await,
@@ -141,6 +147,10 @@ impl LeaderService {
             }
             Operation::SetSequence(id, state) => {
                 Box::pin(self.sequences.set(id, state, database)).await?;
+            }
+            Operation::ReleaseSequence(id) => {
+                let released = Box::pin(self.sequences.release(id, database));
+                return released.await.map(Output::RowVersion);
             }
             Operation::ReserveObjectIds(least) => {
                 let next = &self.next_object;

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pyralog_sql::write::LockPurpose;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use tokio::task::yield_now;
@@ -117,10 +118,7 @@ async fn transaction_returns_to_earlier_locks() {
 #[tokio::test]
 async fn key_checks_wait_for_changes_only() {
     let table = LockTable::default();
-    let mode = |purpose| LockMode {
-        strength: LockStrength::Update,
-        purpose,
-    };
+    let mode = |purpose| LockMode::of_row(LockStrength::Update, purpose);
     let lock = |owner, purpose| {
         let owner = LockOwner::of_session(0, owner);
         table.lock(owner, TRANSACTION, row(0), mode(purpose), LockWait::Fail)
@@ -165,7 +163,7 @@ async fn requests_are_granted_in_order() {
 #[tokio::test]
 async fn only_requests_for_rows_overtake_waiting_ones() {
     let table = LockTable::default();
-    let tables = LockTarget::Table(Arc::new([0]));
+    let tables = LockTarget::Table(ObjectId::FIRST_USER);
     for (target, is_overtaking) in [(row(0), true), (tables, false)] {
         let lock = |owner, strength, wait| {
             let owner = LockOwner::of_session(0, owner);
@@ -243,11 +241,11 @@ async fn random_transactions_exclude_each_other_and_all_end() {
 }
 
 fn check_holders(lock: &Lock) {
-    let strength = |holder: &Holder| holder.mode().unwrap().strength;
+    let mode = |holder: &Holder| holder.mode().unwrap();
     for (owner, holder) in lock.holders.iter() {
         let mut others = lock.holders.iter().filter(|(other, _)| *other != owner);
         assert!(
-            others.all(|(_, other)| !conflict(strength(holder), strength(other))),
+            others.all(|(_, other)| !mode(holder).is_blocked_by(mode(other))),
             "{lock:?}"
         );
     }

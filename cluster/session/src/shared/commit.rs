@@ -7,9 +7,10 @@ use pyralog_pgwire::Interrupt;
 use pyralog_pgwire::session::Execution;
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::text::encode_hex;
-use pyralog_primitives::{Address, Compute, Hash, LeafCount, TransactionId};
-use pyralog_sql::LockStrength;
+use pyralog_primitives::{Address, Compute, Hash, LeafCount, LeafIndex, TransactionId};
+use pyralog_sql::TableLockMode;
 use pyralog_sql::catalog::{Name, ObjectId};
+use pyralog_sql::lock::TableLock;
 use pyralog_sql::shared::{
     CatalogCache, CommandContext, Outcome, Read, SchemaChanges, SharedCommand, build_commit,
     build_create, execute, table_of,
@@ -44,25 +45,40 @@ const SHORT_COMMAND_BYTES_MAX: usize = 4 << 10;
 pub(crate) struct LockedReads(BTreeMap<Read, usize>);
 
 impl LockedReads {
-    /// Adds the locks of a statement that has run on a version of the database.
-    pub(crate) fn add(&mut self, locks: &[(Arc<[u8]>, RowLock)], version: LeafCount) {
+    /// Adds the row locks of a statement that writes.
+    pub(crate) fn add_rows(&mut self, locks: &[(Arc<[u8]>, RowLock)]) {
         for (key, lock) in locks {
-            let read = match (&lock.state, table_of(key)) {
-                (LockState::Row(version), Some(_)) => Read::Row {
-                    key: key.to_vec(),
-                    version: *version,
-                },
-                (LockState::Content, Some(table)) if lock.strength > LockStrength::KeyShare => {
-                    Read::Table {
-                        table: table.get(),
-                        version,
-                    }
-                }
-                _ => continue,
-            };
-            let count = self.count();
-            self.0.entry(read).or_insert(count);
+            if let LockState::Row(version) = lock.state {
+                self.add_row(key, version);
+            }
         }
+    }
+
+    pub(crate) fn add_row(&mut self, key: &[u8], version: Option<LeafIndex>) {
+        if table_of(key).is_some() {
+            self.add(Read::Row {
+                key: key.to_vec(),
+                version,
+            });
+        }
+    }
+
+    /// Adds the tables whose locks keep writers out, from a version of the database on.
+    pub(crate) fn add_tables(&mut self, locks: &[TableLock], version: LeafCount) {
+        for lock in locks
+            .iter()
+            .filter(|lock| lock.mode >= TableLockMode::Share)
+        {
+            self.add(Read::Table {
+                table: lock.relation.get(),
+                version,
+            });
+        }
+    }
+
+    fn add(&mut self, read: Read) {
+        let count = self.count();
+        self.0.entry(read).or_insert(count);
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -198,7 +214,7 @@ impl ClientSession {
         let catalog = self.catalog(&latest);
         let transaction = self.begin();
         let writes = Arc::clone(&transaction.writes);
-        let mut reads: BTreeSet<Read> = transaction.locked.0.keys().cloned().collect();
+        let mut reads: BTreeSet<Read> = transaction.locked.reads.0.keys().cloned().collect();
         if let Some(snapshot) = transaction.fixed_snapshot() {
             for condition in transaction.reads.clone().into_conditions() {
                 reads.extend(to_read(&condition, snapshot)?);

@@ -172,6 +172,79 @@ async fn locked_rows_can_be_skipped_or_refused() {
     server.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn workers_take_each_job_once_without_restarts() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let create = "CREATE TABLE jobs (id int PRIMARY KEY, is_done bool);
+        INSERT INTO jobs SELECT i, false FROM generate_series(0, 100) i";
+    let holder = server.connect().await;
+    rows(&holder, create).await.unwrap();
+    // So each statement skips a row, however the workers interleave.
+    rows(&holder, "BEGIN; SELECT FROM jobs WHERE id = 0 FOR UPDATE")
+        .await
+        .unwrap();
+    let next = "SELECT id FROM jobs WHERE NOT is_done ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+    let mut workers = tokio::task::JoinSet::new();
+    for take in [
+        format!("UPDATE jobs SET is_done = true WHERE id = ({next}) RETURNING id"),
+        format!("DELETE FROM jobs WHERE id IN ({next}) RETURNING id"),
+        format!("DELETE FROM jobs USING ({next}) q WHERE q.id = jobs.id RETURNING q.id"),
+        format!(
+            "WITH q (n) AS ({next}) UPDATE jobs SET is_done = true FROM q WHERE id = n RETURNING id"
+        ),
+    ] {
+        let client = server.connect().await;
+        workers.spawn(async move {
+            let mut taken = Vec::new();
+            while let Ok(id) = rows(&client, &take).await.unwrap().parse::<u32>() {
+                taken.push(id);
+            }
+            taken
+        });
+    }
+    let mut taken = workers.join_all().await.concat();
+    taken.sort_unstable();
+    assert_eq!(taken, Vec::from_iter(1..=100));
+    assert_eq!(server.database.usage().restart_count, 0);
+
+    // The counter counts: a write restarts after it has waited for an update.
+    let (writer, update) = (
+        server.connect().await,
+        "UPDATE jobs SET is_done = true WHERE id = 0",
+    );
+    rows(&holder, update).await.unwrap();
+    let mut waiting = std::pin::pin!(rows(&writer, update));
+    run_until_blocked(&server, &mut waiting).await;
+    rows(&holder, "COMMIT").await.unwrap();
+    waiting.await.unwrap();
+    assert_eq!(server.database.usage().restart_count, 1);
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn serializable_insert_of_a_key_that_was_read_as_free_can_be_retried() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let (first, second) = (server.connect().await, server.connect().await);
+    rows(&first, "CREATE TABLE t (a int PRIMARY KEY)")
+        .await
+        .unwrap();
+    for (key, query, code) in [(1, "SELECT * FROM t", "40001"), (2, "SELECT", "23505")] {
+        rows(
+            &first,
+            &format!("BEGIN ISOLATION LEVEL SERIALIZABLE; {query}"),
+        )
+        .await
+        .unwrap();
+        let insert = format!("INSERT INTO t VALUES ({key})");
+        rows(&second, &insert).await.unwrap();
+        assert_eq!(failure(&first, &insert).await, code);
+        rows(&first, "ROLLBACK").await.unwrap();
+    }
+    server.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn statement_timeout_ends_computations_and_waits() {
     let dir = tempfile::tempdir().unwrap();
@@ -295,8 +368,10 @@ async fn transactions_commit_after_definitions_of_other_tables() {
     // The deleted rows could be referred to from now on.
     rows(&first, "BEGIN; DELETE FROM parent").await.unwrap();
     let definition = "ALTER TABLE other ADD FOREIGN KEY (p) REFERENCES parent";
-    rows(&second, definition).await.unwrap();
-    assert_eq!(failure(&first, "COMMIT").await, "40001");
+    let mut waiting = std::pin::pin!(rows(&second, definition));
+    run_until_blocked(&server, &mut waiting).await;
+    rows(&first, "COMMIT").await.unwrap();
+    waiting.await.unwrap();
     server.stop().await;
 }
 
@@ -324,7 +399,8 @@ async fn lock_table_keeps_writers_out() {
         } else {
             rows(&writer, write).await.unwrap();
         }
-        rows(&writer, "SELECT count(*) FROM t").await.unwrap();
+        let read = rows(&writer, "SELECT count(*) FROM t").await;
+        assert_eq!(read.is_err(), mode.is_empty(), "{mode}");
         rows(&holder, "COMMIT").await.unwrap();
         rows(&writer, write).await.unwrap();
     }

@@ -246,6 +246,18 @@ impl Table {
         keys.next()
     }
 
+    /// Reports whether two versions of a row differ in a column of a unique index, to which a foreign key can refer.
+    pub(crate) fn changes_unique_columns(&self, old: &[Datum], new: &[Datum]) -> bool {
+        self.indexes
+            .iter()
+            .filter(|index| index.is_unique && index.predicate.is_none())
+            .flat_map(|index| &index.columns)
+            .any(|column| match column.term {
+                IndexTerm::Column(column) => old[column.to_index()] != new[column.to_index()],
+                IndexTerm::Expression(..) => false,
+            })
+    }
+
     /// Returns the name of the primary key whose columns are the keys of the rows, if there is one.
     pub fn row_key_name(&self) -> Option<&Name> {
         let is_row_key =

@@ -36,9 +36,6 @@ impl ColumnarQuery {
         let Node::Query(query) = &syntax.node else {
             return Ok(None);
         };
-        if !query.locking.is_empty() {
-            return Ok(None);
-        }
         let mut relations = Vec::new();
         let prepared = bind_unoptimized(query, types, environment, |mut plan| {
             let run = Run::for_constants();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pyralog_types::{SqlError, SqlState};
 
 use super::encoding::StoredDefinition;
+use super::lock::require_locks;
 use super::rows::{RowId, RowKind, ensure_schema, write_definition};
 use crate::catalog::{
     Access, Catalog, CatalogError, ColumnPosition, Name, ObjectId, ObjectName, Privileges,
@@ -99,6 +100,7 @@ impl<'a> Change<'a> {
             let row = RowId::new(RowKind::NextId, ObjectId::new(0));
             self.write(row, Some(&StoredDefinition::NextId(next.get())))?;
         }
+        require_locks(self.base.catalog, &self.catalog, self.writes);
         self.writes.set_catalog(self.catalog);
         Ok(self.notices)
     }

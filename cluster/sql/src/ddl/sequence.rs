@@ -1,6 +1,6 @@
 //! Sequences: `CREATE SEQUENCE`, `ALTER SEQUENCE`, and those of serial and identity columns.
 
-use pyralog_parser::ast::{AlterSequence, Choice, SequenceOptions};
+use pyralog_parser::ast::{AlterSequence, Choice, SequenceOptions, TableLockMode};
 use pyralog_types::{ColumnType, SqlError, SqlState};
 
 use super::change::Change;
@@ -308,16 +308,17 @@ impl Change<'_> {
             };
             sequence.check_current(value)?;
             let environment = self.environment();
-            environment
-                .session
-                .set_sequence_value(sequence.id, value, false)?;
+            environment.session.restart_sequence(sequence.id, value)?;
         } else {
             let session = self.environment().session;
             let state = session.sequence_state(sequence.id)?;
             sequence.check_current(state.map_or(first, |(value, _)| value))?;
             // `START` only sets the number for a later `RESTART`.
             if state.is_none() && sequence.start != first {
-                session.set_sequence_value(sequence.id, first, false)?;
+                session.restart_sequence(sequence.id, first)?;
+                // The statement restarts if another session has taken the first number meanwhile.
+                self.writes
+                    .require_table_lock(sequence.id, TableLockMode::Share);
             }
         }
         self.put_relation(sequence.clone().into())

@@ -4,6 +4,7 @@ mod from;
 mod function;
 mod group;
 mod history;
+mod lock;
 mod name;
 mod order;
 mod recursion;
@@ -21,6 +22,7 @@ use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 
 use self::from::{Source, output_columns};
 pub(crate) use self::history::{CHANGE_COLUMN_COUNT, history_table_mut};
+pub(crate) use self::lock::Locking;
 pub(crate) use self::name::output_name;
 pub(crate) use self::relation::table_columns;
 pub(crate) use self::resolved::{ResolvedNames, resolve_names};
@@ -60,6 +62,7 @@ pub(crate) struct Context<'q> {
     pub(crate) binder: &'q Binder<'q>,
     pub(crate) outer: Option<&'q Level<'q>>,
     pub(crate) ctes: Option<&'q CteScope<'q>>,
+    pub(crate) locking: Locking<'q>,
 }
 
 /// Binds a subquery of an expression.
@@ -72,6 +75,7 @@ pub(crate) fn bind_subquery(
         binder,
         outer: Some(outer),
         ctes: outer.scope().ctes,
+        locking: Locking::default(),
     };
     let mut bound = context.bind_query(query)?;
     bound.finish_types(context)?;
@@ -111,13 +115,21 @@ impl<'q> Context<'q> {
     pub(crate) fn bind_query(&self, query: &Query) -> Result<BoundQuery, SqlError> {
         let bound = self.binder.nested(|| match &query.with {
             None => self.bind_body(query),
-            Some(with) => self.bind_with(with, &mut |context| context.bind_body(query)),
+            // Locking clauses do not reach into `WITH` queries.
+            Some(with) => self.with_mark(None).bind_with(with, &mut |context| {
+                context.with_mark(self.locking.inherited).bind_body(query)
+            }),
         });
         bound.map_err(|error| error.find_in(query))
     }
 
     /// Binds a query without its `WITH`.
     pub(crate) fn bind_body(&self, query: &Query) -> Result<BoundQuery, SqlError> {
+        self.bind_locking(query, |context| context.bind_rows(query))
+    }
+
+    /// Binds a query without its `WITH` and its locking clauses.
+    fn bind_rows(&self, query: &Query) -> Result<BoundQuery, SqlError> {
         match &query.body {
             QueryBody::Select(select) => {
                 self.bind_select(self.bind_from(&select.from)?, select, query)

@@ -10,6 +10,7 @@ mod cte;
 mod function;
 mod history;
 mod join;
+mod lock;
 mod past;
 mod ranges;
 mod scan;
@@ -75,6 +76,7 @@ pub(crate) fn open(plan: &Plan, outer: &Outer) -> Box<dyn Cursor> {
         Plan::Window(node) => Box::new(window::WindowCursor::new(node, outer)),
         Plan::Sort(sort) => Box::new(sort::SortCursor::new(sort, outer)),
         Plan::Distinct(distinct) => Box::new(sort::DistinctCursor::new(distinct, outer)),
+        Plan::LockRows(node) => Box::new(lock::LockCursor::new(node, outer)),
         Plan::Limit(limit) => Box::new(sort::LimitCursor::new(limit, outer)),
         Plan::SetOperation(operation) => Box::new(combine::CombineCursor::new(operation, &outer)),
         Plan::Counted(node) => Box::new(count::CountedCursor::new(node, &outer)),

@@ -20,7 +20,9 @@ use std::sync::Arc;
 use pyralog_types::SqlError;
 
 use super::bind::too_complex;
-use super::plan::{AggregateNode, Distinct, Filter, Limit, Plan, SetOperation, Sort, With};
+use super::plan::{
+    AggregateNode, Distinct, Filter, Limit, LockRows, Plan, SetOperation, Sort, With,
+};
 use crate::expression::{Expression, extract_common, replace_nulls, simplify};
 use crate::stack::{with_depth, with_step};
 
@@ -196,6 +198,7 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
             let input = push(input, Vec::new());
             filter(Plan::Distinct(Distinct { input, keys }.into()), conditions)
         }
+        Plan::LockRows(node) => push_lock(Arc::unwrap_or_clone(node), conditions),
         Plan::Limit(node) => {
             let mut node: Limit = Arc::unwrap_or_clone(node);
             let below = match &mut node.input {
@@ -260,4 +263,19 @@ fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan 
     }
     node.input = push(node.input, below);
     filter(Plan::Aggregate(node.into()), above)
+}
+
+/// Applies conditions before rows are locked, and again after a concurrent update.
+fn push_lock(mut node: LockRows, mut conditions: Vec<Expression>) -> Plan {
+    node.recheck = filter(node.recheck, conditions.clone());
+    for condition in &mut conditions {
+        condition.map_columns(&|column| node.columns[column]);
+    }
+    // `LIMIT ALL` prefers an index with the order, so that a job queue reads few rows. The actual limit does not
+    // bound the sort, because rows may be skipped.
+    if let Plan::Sort(sort) = &mut node.input {
+        Arc::make_mut(sort).limit = Some(Expression::NULL);
+    }
+    node.input = push(node.input, conditions);
+    Plan::LockRows(node.into())
 }

@@ -16,9 +16,11 @@ use crate::session::VirtualRelation;
 use crate::sql_type::SqlType;
 
 mod frame;
+mod lock;
 mod visit;
 
 pub(crate) use self::frame::{Exclusion, Frame, FrameBound, FrameUnits};
+pub(crate) use self::lock::{LockRows, RowMark, RowOrigin};
 
 /// Plan node with its inputs.
 #[derive(Clone, Debug)]
@@ -51,6 +53,8 @@ pub enum Plan {
     Sort(Arc<Sort>),
     /// Rows without duplicates.
     Distinct(Arc<Distinct>),
+    /// Rows that the transaction has locked: `FOR UPDATE`.
+    LockRows(Arc<LockRows>),
     /// Some of the rows.
     Limit(Arc<Limit>),
     /// `UNION`, `INTERSECT` or `EXCEPT`.
@@ -77,6 +81,8 @@ pub struct Values {
 pub struct Scan {
     pub(crate) table: Arc<Table>,
     pub(crate) versions: RowVersions,
+    /// Lock for the rows, until [`Plan::lock_marked_rows`] has moved it to a plan node.
+    pub(crate) mark: Option<RowMark>,
     /// Name in the statement, for `EXPLAIN`; `None` for that of the table.
     pub(crate) alias: Option<Arc<str>>,
     pub(crate) access: Access,
@@ -448,6 +454,7 @@ impl Plan {
             Self::Window(node) => node.input.width() + node.calls.len(),
             Self::Sort(sort) => sort.input.width(),
             Self::Distinct(distinct) => distinct.input.width(),
+            Self::LockRows(node) => node.columns.len(),
             Self::Limit(limit) => limit.input.width(),
             Self::SetOperation(operation) => operation.left.width(),
             Self::Counted(counted) => counted.input.width(),
@@ -463,6 +470,7 @@ impl Scan {
         Self {
             table,
             versions: RowVersions::Latest,
+            mark: None,
             alias: None,
             access: Access::Rows(Bounds::default()),
             filter: None,

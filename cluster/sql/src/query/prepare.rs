@@ -9,17 +9,18 @@ use pyralog_types::{Datum, SqlError, SqlState};
 use super::bind::{BoundQuery, Context};
 use super::budget::Limits;
 use super::execute::{Cursor, open};
-use super::explain::{ExplainOptions, Explainer, Node, explain, lines_plan};
+use super::explain::{ExplainOptions, Node, explain, lines_plan};
 use super::optimize::{measure, measure_expression, optimize};
 use super::plan::Plan;
 use super::run::Run;
 use super::scope::{Scope, ScopeColumn, ScopeRelation};
-use crate::catalog::{Column, ColumnPosition, ObjectId, View};
+use crate::catalog::{Column, ColumnPosition, ObjectId, Privileges, View};
 use crate::columnar::RowSource;
 use crate::expression::bind::{Binder, Clause, Collected, ExpressionBinder};
 use crate::expression::{Evaluator, Expression, TypedExpression, output_text};
 use crate::position::Locate as _;
 use crate::privilege::{RelationAccess, check_accesses};
+use crate::query::Locking;
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_depth;
@@ -165,6 +166,7 @@ fn prepare_with(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     let mut bound = context.bind_query(query)?;
     finish(&mut bound, context).map_err(|error| error.find_in(query))?;
@@ -202,6 +204,7 @@ pub(crate) fn bind_unoptimized(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     let mut bound = context.bind_query(query)?;
     bound.finish_types(context)?;
@@ -262,9 +265,16 @@ impl Prepared {
         check_accesses(&self.accesses, environment.catalog)
     }
 
-    /// Requires further privileges on a relation.
-    pub(crate) fn require(&mut self, access: RelationAccess) {
-        self.accesses.push(access);
+    /// Returns the relations that the query uses.
+    pub(crate) fn accesses(&self) -> &[RelationAccess] {
+        &self.accesses
+    }
+
+    /// Reports whether the query has a locking clause for a table.
+    pub(crate) fn locks_rows(&self) -> bool {
+        self.accesses
+            .iter()
+            .any(|access| access.privileges == Privileges::UPDATE)
     }
 
     /// Returns the columns of the result.
@@ -284,7 +294,10 @@ impl Prepared {
         })?;
         // `Analyze` adds a level, and `Counted` adds one above each plan node.
         let depth = 2 * self.depth + 1;
-        Ok(Self::explanation(plan, depth, self.parameters, options))
+        Ok(Self {
+            accesses: self.accesses,
+            ..Self::explanation(plan, depth, self.parameters, options)
+        })
     }
 
     /// Returns the query with the lines of an explained statement that writes.
@@ -322,12 +335,6 @@ impl Prepared {
             accesses: Vec::new(),
             is_repeatable: false,
         }
-    }
-
-    /// Returns the plan nodes for `EXPLAIN`.
-    pub(crate) fn explain_plan(&self, options: ExplainOptions) -> Result<Node, SqlError> {
-        let explain = || Explainer::new(options, &[]).explain(&mut (*self.plan).clone());
-        with_depth(self.depth, explain)
     }
 
     /// Starts an execution. The parameters must have the types of [`Self::parameters`].

@@ -12,10 +12,9 @@ mod returning;
 use std::sync::Arc;
 
 use pyralog_parser::ast::{
-    Alias, Assignment, Delete, Expr, FromItem, FromSource, Located, LockWait, Query, SelectItem,
-    Update, Write, WriteCommand,
+    Alias, Assignment, Delete, Expr, FromItem, FromSource, Located, SelectItem, Update, Write,
+    WriteCommand,
 };
-use pyralog_parser::visit::{self, Visit};
 use pyralog_types::command::ErasedContent;
 use pyralog_types::{Datum, SqlError, SqlState};
 
@@ -30,8 +29,8 @@ use crate::expression::bind::{Binder, Clause};
 use crate::position::Locate as _;
 use crate::privilege::RelationAccess;
 use crate::query::{
-    Context, Cte, CteScope, OutputColumn, Plan, ResultColumn, SYSTEM_COLUMN_COUNT, Scope, measure,
-    measure_expression, optimize_bounded,
+    Context, Cte, CteScope, Locking, OutputColumn, Plan, ResultColumn, SYSTEM_COLUMN_COUNT, Scope,
+    measure, measure_expression, optimize_bounded,
 };
 use crate::session::Environment;
 use crate::sql_type::SqlType;
@@ -43,7 +42,6 @@ pub(crate) struct BoundWrite {
     /// Columns of the result; `None` if there is none.
     pub(crate) columns: Option<Vec<ResultColumn>>,
     pub(super) steps: Arc<[WriteStep]>,
-    pub(super) wait: LockWait,
     /// Bound for the depth of the plans.
     pub(super) depth: usize,
     /// Relations that the statement uses.
@@ -139,6 +137,7 @@ pub(crate) fn bind_write(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     let mut steps = Vec::new();
     let columns = bind_steps(context, write, &mut steps)?;
@@ -151,7 +150,6 @@ pub(crate) fn bind_write(
         });
         columns.collect()
     });
-    let is_skipping = skips_locked(write);
     let depths = steps.iter_mut().map(|step| step.command.depth());
     let depth = depths.collect::<Result<Vec<_>, _>>()?.into_iter().max();
     Ok(BoundWrite {
@@ -160,33 +158,7 @@ pub(crate) fn bind_write(
         columns,
         steps: steps.into(),
         depth: depth.unwrap_or_default(),
-        wait: if is_skipping {
-            LockWait::Skip
-        } else {
-            LockWait::Wait
-        },
     })
-}
-
-/// Finds subqueries with `SKIP LOCKED`. They choose the rows that the statement changes, as in a job
-/// queue, so the statement leaves out locked rows too.
-struct SkipFinder(bool);
-
-impl Visit for SkipFinder {
-    fn visit_query(&mut self, query: &Query) {
-        self.0 |= query.locking.iter().any(|lock| lock.wait == LockWait::Skip);
-        visit::walk_query(self, query);
-    }
-}
-
-fn skips_locked(write: &Write) -> bool {
-    let mut finder = SkipFinder(false);
-    visit::walk_write(&mut finder, write);
-    finder.0
-        && matches!(
-            write.command,
-            WriteCommand::Update(_) | WriteCommand::Delete(_)
-        )
 }
 
 /// Binds the `WITH` queries in their order, then the statement.

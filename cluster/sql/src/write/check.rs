@@ -16,6 +16,7 @@ use super::row::decode_row;
 use super::rules::{ReferenceRule, Referred, TableRules};
 use super::write_set::{LockState, find_entry};
 use super::writer::{FoundRow, Writer};
+use crate::TableLockMode;
 use crate::catalog::{ColumnPosition, Deferral, ObjectId, ReferentialAction};
 use crate::expression::convert_value;
 
@@ -220,6 +221,8 @@ impl Writer<'_> {
         row: &Arc<[u8]>,
         values: &[Datum],
     ) -> Result<(), SqlError> {
+        self.writes
+            .require_table_lock(reference.parent.id, TableLockMode::RowShare);
         let referred = reference.referred_values(values, self.environment);
         if let Referred::Values(referred) = &referred
             && let Some(parent) = self.find_parent(reference, referred)?
@@ -299,6 +302,7 @@ impl Writer<'_> {
             ReferentialAction::NoAction | ReferentialAction::Restrict
         );
         if is_check {
+            self.lock_table(rules, TableLockMode::RowShare);
             let children = self.children(table, reference, old, 1)?;
             let Some(child) = children.first() else {
                 return Ok(());
@@ -316,7 +320,7 @@ impl Writer<'_> {
             return Err(rules.referenced_error(reference, old, self.environment)?);
         }
         // A definition may be changing the rules of these rows.
-        self.lock_table(rules, LockStrength::KeyShare);
+        self.lock_table(rules, TableLockMode::RowExclusive);
         for key in self.children(table, reference, old, usize::MAX)? {
             let Some(child) = self.find_row(rules, &key)? else {
                 continue;

@@ -1,9 +1,8 @@
-//! `EXPLAIN` of statements that change or lock rows.
+//! `EXPLAIN` of statements that change rows.
 
 use pyralog_types::SqlError;
 
 use super::bind::{Arbiter, BoundCommand, BoundConflict, BoundWrite};
-use super::lock::LockingQuery;
 use super::rules::TableRules;
 use crate::query::{ExplainOptions, Explainer, Node, Plan};
 use crate::stack::with_depth;
@@ -68,13 +67,5 @@ fn add_conflict(node: &mut Node, conflict: &BoundConflict, rules: &TableRules) {
     let arbiters: Vec<_> = arbiters.map(ToString::to_string).collect();
     if !arbiters.is_empty() {
         node.add("Conflict Arbiter Indexes", arbiters.join(", "));
-    }
-}
-
-impl LockingQuery {
-    /// Returns the plan nodes of the query.
-    pub(crate) fn explain(&self, options: ExplainOptions) -> Result<Node, SqlError> {
-        let input = self.prepared.explain_plan(options)?;
-        Ok(Node::new("LockRows", vec![input]))
     }
 }

@@ -13,29 +13,11 @@ use super::write_set::{Changes, EntryChange, RowChange, WriteSet};
 pub struct MergedStorage<'a> {
     writes: &'a WriteSet,
     base: &'a dyn Storage,
-    /// Set for the checks of constraints, which see all rows.
-    has_skipped: bool,
 }
 
 impl<'a> MergedStorage<'a> {
     pub(super) fn new(writes: &'a WriteSet, base: &'a dyn Storage) -> Self {
-        Self {
-            writes,
-            base,
-            has_skipped: false,
-        }
-    }
-
-    /// Shows rows that a query leaves out because they are locked.
-    pub(super) fn with_skipped(self) -> Self {
-        Self {
-            has_skipped: true,
-            ..self
-        }
-    }
-
-    fn is_skipped(&self, key: &[u8]) -> bool {
-        !self.has_skipped && self.writes.is_skipped(key)
+        Self { writes, base }
     }
 }
 
@@ -102,9 +84,6 @@ impl Storage for MergedStorage<'_> {
         key: &[u8],
         visit: &mut dyn FnMut(StoredRow<'_>),
     ) -> Result<(), StorageError> {
-        if self.is_skipped(key) {
-            return Ok(());
-        }
         let Some(change) = self.writes.row_change(key) else {
             return self.base.get_row(key, visit);
         };
@@ -132,9 +111,7 @@ impl Storage for MergedStorage<'_> {
                     return flow;
                 }
             }
-            if !self.is_skipped(key) {
-                flow = visit(key, stored);
-            }
+            flow = visit(key, stored);
             flow
         })?;
         if flow.is_continue() {

@@ -6,29 +6,27 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use pyralog_parser::ast::LockStrength;
+use pyralog_parser::ast::TableLockMode;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::check::{Check, CheckKind};
 use super::rules::{Referred, TableRules};
-use super::write_set::LockState;
 use super::writer::{FoundRow, Writer};
-use crate::catalog::{ObjectId, RowKey, row_key, row_prefix};
+use crate::catalog::{ObjectId, RowKey, row_key};
 
 /// New values of a row.
 pub(crate) type RowChange<'c> =
     &'c mut dyn FnMut(&Writer<'_>, Vec<Datum>) -> Result<Vec<Datum>, SqlError>;
 
 impl Writer<'_> {
-    /// Requires the lock of a table. `KeyShare` permits others to write it too.
-    pub(crate) fn lock_table(&mut self, rules: &TableRules, strength: LockStrength) {
-        let key = row_prefix(&rules.table).into_bytes();
-        self.lock(&key.into(), strength, LockState::Content);
+    /// Requires the lock of a table.
+    pub(crate) fn lock_table(&mut self, rules: &TableRules, mode: TableLockMode) {
+        self.writes.require_table_lock(rules.table.id, mode);
     }
 
     /// Reports whether a table has rows.
     pub(crate) fn has_rows(&mut self, rules: &TableRules) -> Result<bool, SqlError> {
-        self.lock_table(rules, LockStrength::Update);
+        self.lock_table(rules, TableLockMode::Share);
         self.any_row(rules)
     }
 
@@ -38,7 +36,7 @@ impl Writer<'_> {
         old: &Arc<TableRules>,
         new: &Arc<TableRules>,
     ) -> Result<(), SqlError> {
-        self.lock_table(new, LockStrength::Update);
+        self.lock_table(new, TableLockMode::Share);
         self.add_rules(new);
         self.fills_new_indexes = true;
         let has_dropped = new.table.columns.iter().any(|column| column.is_dropped);
@@ -66,7 +64,7 @@ impl Writer<'_> {
         new: &Arc<TableRules>,
         change: RowChange<'_>,
     ) -> Result<(), SqlError> {
-        self.lock_table(new, LockStrength::Update);
+        self.lock_table(new, TableLockMode::Share);
         let rows = self.all_rows(old)?;
         if !rows.is_empty() {
             self.check_no_private_columns(new, "a rewrite")?;
@@ -101,7 +99,7 @@ impl Writer<'_> {
 
     /// Checks all rows against the rules of the table.
     pub(crate) fn validate(&mut self, rules: &Arc<TableRules>) -> Result<(), SqlError> {
-        self.lock_table(rules, LockStrength::Update);
+        self.lock_table(rules, TableLockMode::Share);
         self.for_each_row(rules, |writer, mut row| {
             writer
                 .complete_row(rules, &mut row.values)
@@ -118,7 +116,7 @@ impl Writer<'_> {
         let Some(reference) = rules.reference(constraint) else {
             return Ok(());
         };
-        self.lock_table(rules, LockStrength::Update);
+        self.lock_table(rules, TableLockMode::Share);
         self.add_rules(rules);
         for FoundRow { key, values, .. } in self.all_rows(rules)? {
             if matches!(

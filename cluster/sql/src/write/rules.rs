@@ -223,18 +223,6 @@ impl TableRules {
         Ok(hash)
     }
 
-    /// Reports whether an update changes columns that a foreign key could refer to.
-    pub(super) fn changes_unique_columns(&self, old: &[Datum], new: &[Datum]) -> bool {
-        let indexes = self.indexes.iter();
-        let mut unique = indexes.filter(|rule| rule.index.is_unique && rule.predicate.is_none());
-        unique.any(|rule| {
-            let mut terms = rule.terms.iter();
-            terms.any(
-                |term| matches!(term, Expression::Column(column) if old[*column] != new[*column]),
-            )
-        })
-    }
-
     /// Returns the constraint on the keys of the rows.
     fn row_key_constraint(&self) -> Option<&Constraint> {
         let mut constraints = self.table.constraints.iter();

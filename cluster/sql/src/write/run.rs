@@ -17,7 +17,8 @@ use super::rules::TableRules;
 use super::write_set::{LockState, WriteSet, find_entry};
 use super::writer::{FoundRow, Writer};
 use crate::catalog::{
-    ColumnPosition, Deferral, Generation, Name, ObjectName, Privileges, index_entry_key, row_key,
+    ColumnPosition, Deferral, Generation, Name, ObjectId, ObjectName, Privileges, index_entry_key,
+    row_key,
 };
 use crate::expression::Expression;
 use crate::privilege::RelationAccess;
@@ -108,7 +109,6 @@ impl BoundCopy {
         let run = Run::new(Vec::new(), limits);
         let mut state = Writer::new(environment, writes, &run);
         state.add_rules(&self.rules);
-        state.lock_table(&self.rules, LockStrength::KeyShare);
         for row in rows {
             let row = state.new_row(&self.rules, &self.positions, row)?;
             state.insert(&self.rules, &row)?;
@@ -124,6 +124,17 @@ fn is_default_marker(datum: &Datum) -> bool {
 }
 
 impl BoundWrite {
+    /// Returns the tables that the statement writes.
+    pub(crate) fn targets(&self) -> Vec<ObjectId> {
+        let rules = self.steps.iter().filter_map(|step| match &step.command {
+            BoundCommand::Insert(insert) => Some(&insert.rules),
+            BoundCommand::Update(change) | BoundCommand::Delete(change) => Some(&change.rules),
+            BoundCommand::Erase(erasure) => Some(&erasure.change.rules),
+            BoundCommand::Query(_) => None,
+        });
+        rules.map(|rules| rules.table.id).collect()
+    }
+
     /// Reports whether later parts of the statement read rows as they were before it.
     fn needs_snapshot(&self) -> bool {
         self.steps.len() > 1
@@ -172,7 +183,6 @@ impl BoundWrite {
             before: before.as_ref(),
             writer: Writer::new(environment, writes, run),
         };
-        execution.writer.wait = self.wait;
         let mut result = StatementResult::new("SELECT", None);
         for step in self.steps.iter() {
             let (name, count, rows) = match &step.command {
@@ -325,7 +335,6 @@ impl Execution<'_> {
     fn insert(&mut self, insert: &BoundInsert) -> Outcome {
         let rules = &insert.rules;
         self.writer.add_rules(rules);
-        self.writer.lock_table(rules, LockStrength::KeyShare);
         let (mut count, mut returned) = (0, Vec::new());
         for source in self.rows(&insert.plan)? {
             let mut row = self.writer.new_row(rules, &insert.columns, source)?;
@@ -419,7 +428,6 @@ impl Execution<'_> {
     fn update(&mut self, update: &BoundUpdate) -> Outcome {
         let rules = &update.rules;
         self.writer.add_rules(rules);
-        self.writer.lock_table(rules, LockStrength::KeyShare);
         let (mut count, mut returned) = (0, Vec::new());
         for mut row in self.rows(&update.plan)? {
             let values = row.split_off(row.len() - update.columns.len());
@@ -443,7 +451,6 @@ impl Execution<'_> {
     fn delete(&mut self, delete: &BoundUpdate) -> Outcome {
         let rules = &delete.rules;
         self.writer.add_rules(rules);
-        self.writer.lock_table(rules, LockStrength::KeyShare);
         let (mut count, mut returned) = (0, Vec::new());
         for row in self.rows(&delete.plan)? {
             let found = found_row(rules, &row)?;

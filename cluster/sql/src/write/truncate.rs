@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pyralog_parser::ast::{LockStrength, Truncate};
+use pyralog_parser::ast::{TableLockMode, Truncate};
 use pyralog_types::{SqlError, SqlState};
 
 use super::bind::find_target;
@@ -66,7 +66,8 @@ pub(crate) fn truncate(
         state.writes.check_idle(&rules.table, "TRUNCATE")?;
     }
     for rules in &tables {
-        state.lock_table(rules, LockStrength::Update);
+        state.lock_table(rules, TableLockMode::AccessExclusive);
+        state.lock_table(rules, TableLockMode::Share);
         state.for_each_row(rules, |state, row| {
             state.delete(rules, &row)?;
             // All rows that refer to this one are deleted too.
@@ -81,8 +82,12 @@ pub(crate) fn truncate(
                         .is_some_and(|(table, _)| table == rules.table.id)
                 {
                     environment.catalog.check_owner(role, sequence.id)?;
-                    let session = environment.session;
-                    session.set_sequence_value(sequence.id, sequence.start, false)?;
+                    state
+                        .writes
+                        .require_table_lock(sequence.id, TableLockMode::AccessExclusive);
+                    environment
+                        .session
+                        .restart_sequence(sequence.id, sequence.start)?;
                 }
             }
         }

@@ -10,7 +10,7 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use pyralog_parser::ast::{LockStrength, LockWait};
+use pyralog_parser::ast::{LockStrength, TableLockMode};
 use pyralog_primitives::codec::Bytes;
 use pyralog_primitives::{Hash, LeafIndex};
 use pyralog_records::{Schema, SchemaHash};
@@ -29,6 +29,7 @@ use super::deferred::ConstraintModes;
 use super::merged::MergedStorage;
 use super::read_set::ReadSet;
 use crate::catalog::{Catalog, Deferral, Name, ObjectId, Table};
+use crate::lock::TableLock;
 
 /// Memory for a change besides its bytes.
 const CHANGE_BYTES: usize = 128;
@@ -61,7 +62,7 @@ pub struct WriteSet {
     catalog: Option<Arc<Catalog>>,
     undo_log: Vec<Undo>,
     locks: BTreeMap<Arc<[u8]>, RowLock>,
-    skipped: BTreeSet<Vec<u8>>,
+    table_locks: BTreeSet<TableLock>,
     on_commit: BTreeMap<ObjectId, OnCommit>,
     next_temporary_id: ObjectId,
     /// Definitions of the transaction, in a shared database.
@@ -142,8 +143,6 @@ pub struct RowLock {
     pub strength: LockStrength,
     /// Purpose.
     pub purpose: LockPurpose,
-    /// Behaviour if another transaction has the lock.
-    pub wait: LockWait,
     /// State in the snapshot. If a newer one has another, the statement must be repeated.
     pub state: LockState,
 }
@@ -169,9 +168,6 @@ pub enum LockState {
     Entry(Option<Vec<u8>>),
     /// The row or index entry exists, in any version: something refers to it.
     Exists,
-    /// The key is the prefix of all rows of a table. Strengths above `KeyShare` need a snapshot that
-    /// was taken while the lock was held.
-    Content,
 }
 
 /// Parts of a [`Command`](pyralog_types::command::Command), sorted and valid.
@@ -216,7 +212,7 @@ impl WriteSet {
             catalog: None,
             undo_log: Vec::new(),
             locks: BTreeMap::new(),
-            skipped: BTreeSet::new(),
+            table_locks: BTreeSet::new(),
             on_commit: BTreeMap::new(),
             next_temporary_id: FIRST_OBJECT,
             definitions: Vec::new(),
@@ -276,15 +272,10 @@ impl WriteSet {
         &self.locks
     }
 
-    /// Hides a row that another transaction has locked, for the repetition of a statement with `SKIP
-    /// LOCKED`.
-    pub fn skip_row(&mut self, key: Vec<u8>) {
-        self.skipped.insert(key);
-    }
-
-    /// Shows all rows again. A session calls it when the statement is complete.
-    pub fn clear_skipped_rows(&mut self) {
-        self.skipped.clear();
+    /// Returns the locks of relations that the last statement needs. The mode `Share` means that it depends on all
+    /// rows, so it needs a snapshot that was taken while the lock was held.
+    pub fn table_locks(&self) -> &BTreeSet<TableLock> {
+        &self.table_locks
     }
 
     /// Returns the current point of the transaction.
@@ -464,10 +455,6 @@ impl WriteSet {
         self.entries.get(key)
     }
 
-    pub(super) fn is_skipped(&self, key: &[u8]) -> bool {
-        !self.skipped.is_empty() && self.skipped.contains(key)
-    }
-
     pub(super) fn row_changes(&self, range: &KeyRange) -> Changes<'_, RowChange> {
         changes_in(&self.rows, range)
     }
@@ -540,6 +527,12 @@ impl WriteSet {
     /// Forgets the locks of the statement before.
     pub(crate) fn begin_statement(&mut self) {
         self.locks.clear();
+        self.table_locks.clear();
+    }
+
+    /// Requires the lock of a relation.
+    pub(crate) fn require_table_lock(&mut self, relation: ObjectId, mode: TableLockMode) {
+        self.table_locks.extend(TableLock::new(relation, mode));
     }
 
     /// Requires a lock. The first state and the strongest mode count. Temporary objects need none.
@@ -550,7 +543,6 @@ impl WriteSet {
         let known = self.locks.entry(key).or_insert_with(|| lock.clone());
         known.strength = known.strength.max(lock.strength);
         known.purpose = known.purpose.max(lock.purpose);
-        known.wait = known.wait.max(lock.wait);
         if known.state == LockState::Exists {
             known.state = lock.state;
         }
@@ -728,12 +720,8 @@ impl LockState {
         matches!(self, Self::Row(None) | Self::Entry(None))
     }
 
-    /// Reports whether a newer snapshot has the same state. That of [`Self::Content`] depends on the
-    /// time of the snapshot instead.
+    /// Reports whether a newer snapshot has the same state.
     pub fn holds(&self, key: &[u8], storage: &dyn Storage) -> Result<bool, StorageError> {
-        if *self == Self::Content {
-            return Ok(true);
-        }
         let is_row = key.get(4..8) == Some(&[0; 4]);
         if is_row {
             let mut found = None;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use pyralog_parser::ast::{LockStrength, LockWait};
+use pyralog_parser::ast::LockStrength;
 use pyralog_primitives::LeafIndex;
 use pyralog_types::command::{ErasedContent, KEY_PREFIX_BYTES};
 use pyralog_types::{Datum, SqlError};
@@ -28,7 +28,6 @@ pub(crate) struct Writer<'a> {
     pub(crate) environment: &'a Environment<'a>,
     pub(crate) writes: &'a mut WriteSet,
     pub(crate) run: &'a Run,
-    pub(super) wait: LockWait,
     /// Content of earlier versions that the statement erases: everything only for deleted rows.
     pub(super) erased: ErasedContent,
     /// Set while all entries that are added belong to new indexes: these are empty in the snapshot, and
@@ -69,7 +68,6 @@ impl<'a> Writer<'a> {
             environment,
             writes,
             run,
-            wait: LockWait::Wait,
             erased: ErasedContent::Nothing,
             fills_new_indexes: false,
             rules: BTreeMap::new(),
@@ -80,7 +78,7 @@ impl<'a> Writer<'a> {
 
     /// Returns the rows as the transaction sees them now.
     pub(crate) fn storage(&self) -> MergedStorage<'_> {
-        self.writes.over(self.environment.storage).with_skipped()
+        self.writes.over(self.environment.storage)
     }
 
     /// Returns the rules of a table.
@@ -342,7 +340,7 @@ impl<'a> Writer<'a> {
         key: &Arc<[u8]>,
         row: &[Datum],
     ) -> Result<(), SqlError> {
-        self.put_new_row(rules, key, row, &[])?;
+        self.put_new_row(rules, key, row, None)?;
         for entry in self.entries(rules, row, key)? {
             self.add_entry(rules, &entry, key, row)?;
         }
@@ -364,7 +362,6 @@ impl<'a> Writer<'a> {
         let lock = RowLock {
             strength,
             purpose,
-            wait: self.wait,
             state,
         };
         self.writes.require_lock(Arc::clone(key), lock);
@@ -424,7 +421,7 @@ impl<'a> Writer<'a> {
             }
             RowKey::Columns(_) => Arc::from(row_key(&rules.table, row, None)),
         };
-        self.put_new_row(rules, &key, row, &[])?;
+        self.put_new_row(rules, &key, row, None)?;
         for entry in self.entries(rules, row, &key)? {
             self.add_entry(rules, &entry, &key, row)?;
         }
@@ -432,13 +429,13 @@ impl<'a> Writer<'a> {
         Ok(key)
     }
 
-    /// Writes a row whose key must be free.
+    /// Writes a row whose key must be free. References that are the same as in `checked` need no condition.
     fn put_new_row(
         &mut self,
         rules: &Arc<TableRules>,
         key: &Arc<[u8]>,
         row: &[Datum],
-        conditions: &[RowCondition],
+        checked: Option<&[Datum]>,
     ) -> Result<(), SqlError> {
         if matches!(rules.table.key, RowKey::Columns(_)) {
             let (exists, expected) = if let Some(change) = self.writes.row_change(key) {
@@ -456,8 +453,8 @@ impl<'a> Writer<'a> {
             }
             self.lock(key, LockStrength::Update, LockState::Row(expected));
         }
-        let mut conditions = conditions.to_vec();
-        self.add_conditions(rules, key, None, row, &mut conditions);
+        let mut conditions = Vec::new();
+        self.add_conditions(rules, key, checked, row, &mut conditions);
         self.set_row(rules, key, None, encode_row(row), false, conditions)
     }
 
@@ -554,7 +551,10 @@ impl<'a> Writer<'a> {
         if is_moved {
             self.check_no_private_columns(rules, "a change of the primary key")?;
         }
-        let changes_key = is_moved || rules.changes_unique_columns(&old.values, new);
+        // Pending checks find a row by its key, so they do not cover it after a move.
+        let may_have_pending_checks = is_moved && self.writes.row_change(&old.key).is_some();
+        let checked = (!may_have_pending_checks).then_some(old.values.as_slice());
+        let changes_key = is_moved || rules.table.changes_unique_columns(&old.values, new);
         let strength = if changes_key {
             LockStrength::Update
         } else {
@@ -573,7 +573,7 @@ impl<'a> Writer<'a> {
         if is_moved {
             let rest = encode_deletion(&rules.table, &old.values);
             self.set_row(rules, &old.key, old.version, rest, true, conditions)?;
-            self.put_new_row(rules, &key, new, &[])?;
+            self.put_new_row(rules, &key, new, checked)?;
         } else {
             self.add_conditions(rules, &key, Some(&old.values), new, &mut conditions);
             let values = encode_row(new);
@@ -586,7 +586,7 @@ impl<'a> Writer<'a> {
             self.add_entry(rules, entry, &key, new)?;
         }
         self.check_referrers(rules, &old.values, Some(new))?;
-        self.check_references(rules, &key, Some(&old.values), new)?;
+        self.check_references(rules, &key, checked, new)?;
         Ok(key)
     }
 

@@ -1,12 +1,9 @@
 //! Parameters, locks, `COPY` and limits, on which sessions rely.
 
-use std::collections::BTreeSet;
-
 use pyralog_fixtures::session_database::SessionDatabase;
 use pyralog_sql::query::Limits;
 use pyralog_sql::{
-    LockStrength, LockWait, SqlType, StatementKind, execute, insert_rows, parse_statements,
-    prepare_statement,
+    LockStrength, SqlType, StatementKind, execute, insert_rows, parse_statements, prepare_statement,
 };
 use pyralog_types::Datum;
 use pyralog_types::command::TableId;
@@ -55,56 +52,28 @@ fn locks_name_rows_with_their_strength() {
         database.execute("begin").unwrap();
         database.execute(text).unwrap();
         let writes = database.writes();
-        let rows = writes.locks().iter().filter(|(key, _)| key.len() > 8);
-        let strengths: Vec<_> = rows.map(|(_, lock)| (lock.strength, lock.wait)).collect();
+        let rows = writes.locks().iter();
+        let strengths: Vec<_> = rows.map(|(_, lock)| lock.strength).collect();
         database.execute("rollback").unwrap();
         strengths
     };
-    let wait = LockWait::Wait;
     assert_eq!(
         strengths("update t set p = null where id = 1"),
-        [(LockStrength::NoKeyUpdate, wait)]
+        [LockStrength::NoKeyUpdate]
     );
     // The row, its new index entry, and the row that it refers to.
     assert_eq!(
         strengths("insert into t values (3, 3, 1)"),
         [
-            (LockStrength::KeyShare, wait),
-            (LockStrength::Update, wait),
-            (LockStrength::Update, wait)
+            LockStrength::KeyShare,
+            LockStrength::Update,
+            LockStrength::Update
         ]
     );
     assert_eq!(
         strengths("delete from t where id = 1"),
-        [(LockStrength::Update, wait)]
+        [LockStrength::Update]
     );
-    assert_eq!(
-        strengths("select * from t where id < 2 for share nowait"),
-        [(LockStrength::Share, LockWait::Fail)]
-    );
-}
-
-#[test]
-fn skipped_rows_are_left_out_before_the_limit() {
-    let mut database = database(&[
-        "create table t (id int primary key)",
-        "insert into t values (1), (2), (3)",
-        "begin",
-    ]);
-    let query = "select id from t order by id limit 1 for update skip locked";
-    let mut found = BTreeSet::new();
-    for _ in 0..3 {
-        let answer = database.execute(query).unwrap();
-        found.insert(answer.rows[0][0].clone().unwrap());
-        let keys: Vec<_> = database.writes().locks().keys().cloned().collect();
-        for key in keys {
-            database.writes().skip_row(key.to_vec());
-        }
-    }
-    assert_eq!(found.len(), 3);
-    assert_eq!(database.execute(query).unwrap().count, 0);
-    database.writes().clear_skipped_rows();
-    assert_eq!(database.execute(query).unwrap().count, 1);
 }
 
 #[test]

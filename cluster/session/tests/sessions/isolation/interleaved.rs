@@ -1,7 +1,7 @@
 //! Interleaved sessions, compared with `PostgreSQL`.
 //!
 //! `testdata/interleaved` has scripts with `PostgreSQL`'s answers: rows, counts, SQLSTATEs, and which
-//! statements waited for locks. `cases.txt` is written by hand: add lines without answers.
+//! statements waited for locks. `cases.txt` and `locks.txt` are written by hand: add lines without answers.
 //! `random.txt` is generated. `make oracle` records both. To run only the recorders of
 //! this crate:
 //!
@@ -32,25 +32,15 @@ const SERVER_COUNT: usize = 4;
 /// Numbers of scripts whose answers differ from `PostgreSQL`'s, with the reasons.
 type Exceptions = &'static [(usize, &'static str)];
 
-const CASE_EXCEPTIONS: Exceptions = &[
-    (
-        26,
-        "a transaction cannot use a key that a row of its snapshot has",
-    ),
-    (
-        27,
-        "only references distinguish changes of the key from other changes",
-    ),
-];
+const CASE_EXCEPTIONS: Exceptions = &[(
+    26,
+    "a transaction cannot use a key that a row of its snapshot has",
+)];
 
 const EXCEPTIONS: Exceptions = &[
     (
         76,
         "a session can strengthen its lock although another one waits",
-    ),
-    (
-        304,
-        "a statement that has waited sees the latest rows, here also one that it only locks by key",
     ),
     (
         430,
@@ -165,6 +155,11 @@ async fn random_interleavings_have_the_same_results_in_a_shared_database() {
     check("random.txt", EXCEPTIONS, true).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn row_and_table_locks_have_the_results_of_postgresql() {
+    check("locks.txt", &[], false).await;
+}
+
 /// Connects like psql, by `PGHOST`, `PGPORT`, `PGUSER` and `PGDATABASE`.
 async fn connect_to_postgres() -> Client {
     let variable = |name| std::env::var(name).ok();
@@ -230,9 +225,8 @@ async fn generate(players: &mut Players, seed: u64) -> Option<Script> {
     Some(script)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "asks a PostgreSQL server"]
-async fn record_interleaved() {
+/// Creates the tables on a `PostgreSQL` server. Returns a session for their rows, and those of the scripts.
+async fn set_up_postgres() -> (Client, Players) {
     let control = connect_to_postgres().await;
     let schema = "drop schema public cascade; create schema public;";
     control.batch_execute(schema).await.unwrap();
@@ -242,17 +236,30 @@ async fn record_interleaved() {
         clients.push(connect_to_postgres().await);
     }
     let observer = Observer::Postgres(connect_to_postgres().await);
-    let mut players = Players::new(clients, observer);
+    (control, Players::new(clients, observer))
+}
 
-    let mut cases = read("cases.txt");
-    for script in &mut cases {
-        control.batch_execute(ROWS).await.unwrap();
-        for step in &mut script.steps {
-            step.answers = Step::run(&mut players, step.session, &step.sql).await.1;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "asks a PostgreSQL server"]
+async fn record_chosen_interleavings() {
+    let (control, mut players) = set_up_postgres().await;
+    for name in ["cases.txt", "locks.txt"] {
+        let mut cases = read(name);
+        for script in &mut cases {
+            control.batch_execute(ROWS).await.unwrap();
+            for step in &mut script.steps {
+                step.answers = Step::run(&mut players, step.session, &step.sql).await.1;
+            }
+            players.reset().await;
         }
-        players.reset().await;
+        std::fs::write(path(name), write_scripts(&cases)).unwrap();
     }
-    std::fs::write(path("cases.txt"), write_scripts(&cases)).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "asks a PostgreSQL server"]
+async fn record_random_interleavings() {
+    let (control, mut players) = set_up_postgres().await;
 
     let (mut scripts, mut seed) = (Vec::new(), 0);
     while scripts.len() < SCRIPT_COUNT {

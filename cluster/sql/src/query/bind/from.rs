@@ -442,18 +442,19 @@ impl Context<'_> {
     fn bind_factor(&self, source: &Source, item: &FromItem) -> Result<Factor, SqlError> {
         self.binder.count(1)?;
         let alias = item.alias.as_ref();
+        let marked = self.with_mark(self.locking.find_mark(item));
         let mut factor = self.binder.nested(|| match &item.source {
-            FromSource::Relation { name, as_of } => self
+            FromSource::Relation { name, as_of } => marked
                 .bind_relation(name, as_of.as_deref())
                 .map_err(|error| error.at(item.position)),
             FromSource::Subquery { query, is_lateral } => {
-                self.bind_derived(source, query, *is_lateral)
+                marked.bind_derived(source, query, *is_lateral)
             }
             FromSource::Functions {
                 functions,
                 has_ordinality,
                 ..
-            } => self.bind_functions(source, functions, *has_ordinality, alias),
+            } => marked.bind_functions(source, functions, *has_ordinality, alias),
             // Later columns of its tables would shift the names.
             FromSource::Join(_)
                 if self.binder.resolved.is_some()

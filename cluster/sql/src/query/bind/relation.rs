@@ -39,7 +39,7 @@ impl Context<'_> {
             .ctes
             .filter(|_| schema.is_none())
             .and_then(|ctes| ctes.find(name));
-        let (plan, relation) = if let Some(bound) = cte.transpose()? {
+        let (mut plan, relation) = if let Some(bound) = cte.transpose()? {
             if point.is_some() {
                 let message = format!("WITH query \"{name}\" has no earlier versions");
                 let hint = "Put AS OF behind the tables in the query.";
@@ -76,6 +76,7 @@ impl Context<'_> {
                 }
                 let found = find_relation(environment, object)?;
                 self.binder.require(found.id(), Privileges::SELECT);
+                self.check_lockable(found)?;
                 let schema = environment.catalog.schema(found.schema());
                 if let (Some(resolved), Some(schema)) = (self.binder.resolved, schema) {
                     resolved.add_schema(object, &schema.name);
@@ -105,6 +106,7 @@ impl Context<'_> {
                 }
             }
         };
+        self.mark_scan(&mut plan)?;
         Ok(Factor::of_relation(plan, relation))
     }
 
@@ -138,6 +140,7 @@ impl Context<'_> {
             binder: &binder,
             outer: None,
             ctes: None,
+            locking: self.locking,
         };
         let mut bound = context.bind_query(&query)?;
         bound.finish_types(context)?;

@@ -15,6 +15,7 @@ use pyralog_types::{Name, ObjectName, SqlError};
 
 use super::Context;
 use crate::expression::bind::Binder;
+use crate::query::Locking;
 use crate::query::scope::{Scope, ScopeColumn};
 use crate::session::Environment;
 
@@ -44,6 +45,7 @@ pub(crate) fn resolve_names(
         binder: &binder,
         outer: None,
         ctes: None,
+        locking: Locking::default(),
     };
     context.bind_query(query)?;
     resolved.visit_query(query);

@@ -163,6 +163,7 @@ impl Context<'_> {
         let counts = self.bind_counts(&scope, query)?;
         binder.check_windows()?;
 
+        self.locking.check_select(select, &collected)?;
         let has_aggregates = !collected.aggregates.is_empty() || !collected.groupings.is_empty();
         if has_aggregates || !groups.sets.is_empty() || outputs.having.is_some() {
             let grouped = groups.apply(plan, &mut outputs, &mut collected, &source.relations);

@@ -45,6 +45,7 @@ impl Context<'_> {
 
     /// Binds a side of a set operation. Literals of `SELECT` wait for the type of the other side.
     pub(super) fn bind_operand(&self, query: &Query) -> Result<BoundQuery, SqlError> {
+        super::lock::check_operand(query)?;
         let mut bound = self.bind_query(query)?;
         if matches!(query.body, QueryBody::Values(_)) {
             bound.finish_types(*self)?;

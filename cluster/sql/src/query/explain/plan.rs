@@ -232,6 +232,14 @@ impl<'c> Explainer<'c> {
                 node.details.push(("Group Key", keys));
                 (node, names)
             }
+            Plan::LockRows(node) => {
+                let (input, names) = self.plan_node(&node.input, outer);
+                let names = node
+                    .columns
+                    .iter()
+                    .map(|column| Arc::clone(&names[*column]));
+                (Node::new("LockRows", vec![input]), names.collect())
+            }
             Plan::Limit(limit) => {
                 let (input, names) = self.plan_node(&limit.input, outer);
                 (Node::new("Limit", vec![input]), names)
@@ -595,6 +603,8 @@ fn try_for_each_subquery(
 /// Counts the relations that a plan reads.
 fn count_relations(plan: &mut Plan, count: &mut usize) -> Result<(), SqlError> {
     *count += match plan {
+        // The recheck is not shown.
+        Plan::LockRows(node) => return count_relations(&mut Arc::make_mut(node).input, count),
         Plan::Values(values) => usize::from(values.rows.len() != 1),
         Plan::Scan(_) | Plan::VirtualScan(_) | Plan::FunctionScan(_) | Plan::CteScan(_) => 1,
         _ => 0,

@@ -89,6 +89,7 @@ pub(super) fn rows(plan: &Plan) -> f64 {
         }
         Plan::Aggregate(node) => estimate(&node.input).aggregate(node.keys.len()).rows,
         Plan::Window(node) => rows(&node.input),
+        Plan::LockRows(node) => rows(&node.input),
         Plan::Sort(sort) => rows(&sort.input),
         Plan::Distinct(distinct) => rows(&distinct.input) * 0.5,
         Plan::Limit(limit) => {

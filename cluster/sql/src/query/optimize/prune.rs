@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::expression::Expression;
-use crate::query::plan::{AggregateNode, Join, Plan, SetOperator, SortKey, WindowNode};
+use crate::query::plan::{AggregateNode, Join, LockRows, Plan, SetOperator, SortKey, WindowNode};
 
 /// Marks the columns of an expression.
 fn mark(expression: &Expression, needed: &mut [bool]) {
@@ -74,6 +74,7 @@ pub(super) fn prune(plan: &mut Plan, needed: &[bool]) {
         Plan::Join(join) => prune_join(Arc::make_mut(join), needed),
         Plan::Aggregate(node) => prune_aggregate(Arc::make_mut(node)),
         Plan::Window(node) => prune_window(Arc::make_mut(node), needed),
+        Plan::LockRows(node) => prune_lock(Arc::make_mut(node), needed),
         Plan::Sort(sort) => {
             let sort = Arc::make_mut(sort);
             let mut needed = needed.to_vec();
@@ -124,6 +125,18 @@ fn prune_join(join: &mut Join, needed: &[bool]) {
     captures.for_each(|capture| mark(capture, left));
     prune(&mut join.left, left);
     prune(&mut join.right, right);
+}
+
+fn prune_lock(node: &mut LockRows, needed: &[bool]) {
+    let mut below = vec![false; node.input.width()];
+    for (column, is_needed) in node.columns.iter().zip(needed) {
+        below[*column] = *is_needed;
+    }
+    for origin in &node.origins {
+        below[origin.columns.clone()].fill(true);
+    }
+    prune(&mut node.input, &below);
+    prune(&mut node.recheck, needed);
 }
 
 fn prune_aggregate(node: &mut AggregateNode) {

@@ -89,6 +89,7 @@ impl Plan {
             }
             Self::CteScan(_)
             | Self::With(_)
+            | Self::LockRows(_)
             | Self::SetOperation(_)
             | Self::Counted(_)
             | Self::Analyze(_)
@@ -174,6 +175,11 @@ impl Plan {
             Self::Window(node) => visit(&mut Arc::make_mut(node).input),
             Self::Sort(sort) => visit(&mut Arc::make_mut(sort).input),
             Self::Distinct(distinct) => visit(&mut Arc::make_mut(distinct).input),
+            Self::LockRows(node) => {
+                let node = Arc::make_mut(node);
+                visit(&mut node.input)?;
+                visit(&mut node.recheck)
+            }
             Self::Limit(limit) => visit(&mut Arc::make_mut(limit).input),
             Self::SetOperation(operation) => {
                 let operation = Arc::make_mut(operation);
@@ -238,7 +244,8 @@ impl Plan {
         Ok(is_reader)
     }
 
-    /// Reports whether an expression can have another value or effect when it is evaluated again.
+    /// Reports whether an expression can have another value or effect when it is evaluated again. Locking
+    /// rows is such an effect.
     pub(crate) fn has_volatile(&mut self) -> bool {
         fn visit(expression: &mut Expression, found: &mut bool) -> Result<(), SqlError> {
             // A subquery with captures knows it already.
@@ -250,7 +257,7 @@ impl Plan {
             *found |= expression.own_volatility() == Volatility::Volatile;
             with_step(|| expression.try_for_each_part_mut(&mut |part| visit(part, found)))
         }
-        let mut found = false;
+        let mut found = matches!(self, Self::LockRows(_));
         let visited =
             self.try_for_each_expression_mut(&mut |expression| visit(expression, &mut found));
         let visited = visited.and_then(|()| {

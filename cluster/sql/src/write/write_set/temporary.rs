@@ -99,7 +99,7 @@ impl WriteSet {
         self.constraint_modes = ConstraintModes::default();
         self.catalog = None;
         self.locks.clear();
-        self.skipped.clear();
+        self.table_locks.clear();
         if let Some(share) = &mut self.share {
             // It only returns memory.
             let _ = share.resize(self.bytes);

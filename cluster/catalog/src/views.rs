@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use pyralog_parser::ast::{ExprKind, Query, QueryBody, SelectItem};
 use pyralog_parser::parse_query;
-use pyralog_sql::catalog::{Name, SearchPath, View};
+use pyralog_sql::catalog::{Name, SearchPath, View, ViewOptions};
 
 use crate::layout::Layout;
 
@@ -55,6 +55,7 @@ pub(crate) fn view(layout: &Layout) -> Option<View> {
         columns: names.collect(),
         query: format!("SELECT {columns} FROM ({query}) AS v"),
         search_path: SearchPath::new(Vec::new()),
+        options: ViewOptions::default(),
     })
 }
 

@@ -14,7 +14,7 @@ use pyralog_primitives::{Address, Height, LeafIndex, TimestampMs};
 use pyralog_records::{ColumnValues, Operation, Schema};
 use pyralog_sql::catalog::{Name, ObjectId, Privileges, RowKey, SystemRows, Table};
 use pyralog_sql::shared::{DatabaseReader as _, read_schema, table_of};
-use pyralog_sql::{Environment, SqlType, SystemRelation, VirtualRelation};
+use pyralog_sql::{Environment, Required, Route, SqlType, SystemRelation, VirtualRelation};
 use pyralog_types::storage::{History as _, RetainedVersions};
 use pyralog_types::{Array, Datum, SqlError, SqlState, Text, Timestamp, decode_cell};
 
@@ -290,8 +290,12 @@ fn selected_tables<'s>(
             let message = format!("\"{id}\" in {TABLES} is not the id of a table");
             SqlError::new(SqlState::UNDEFINED_TABLE, message)
         })?;
-        catalog.check_privileges(role, table.schema, Privileges::USAGE)?;
-        catalog.check_privileges(role, table.id, Privileges::SELECT)?;
+        catalog.authorize(
+            role,
+            table.id,
+            Required::All(Privileges::SELECT),
+            Route::Direct,
+        )?;
         // The record of a deletion would not say which row it deletes.
         if table.key == RowKey::Hidden && !catalog.is_shared {
             let name = &table.name;

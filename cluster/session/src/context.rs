@@ -13,9 +13,9 @@ use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Privileges, Relation, Sequence};
 use pyralog_sql::lock::{LockStatus, RowLockOutcome, RowLockRequest, TableLock};
 use pyralog_sql::{
-    ConnectedClient, CursorStatus, Environment, IsolationLevel, LockStrength, LockWait,
-    Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation, TableLockMode,
-    TransactionModes,
+    ConnectedClient, CursorStatus, Environment, IsolationLevel, LockStrength, LockWait, Required,
+    Route, Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation,
+    TableLockMode, TransactionModes,
 };
 use pyralog_types::{Datum, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
 use tokio::task::{JoinSet, block_in_place};
@@ -476,14 +476,9 @@ impl pyralog_sql::Session for Context<'_> {
             let message = "lastval is not yet defined in this session";
             SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message)
         })?;
-        if sequence.is_none()
-            && !self
-                .catalog
-                .has_privileges(self.role(), id, Privileges::USAGE)
-        {
-            self.catalog
-                .check_privileges(self.role(), id, Privileges::SELECT)?;
-        }
+        let required = Required::Any(Privileges::USAGE | Privileges::SELECT);
+        self.catalog
+            .authorize(self.role(), id, required, Route::Resolved)?;
         let name = &self.sequence(id)?.name;
         numbers.by_sequence.get(&id).copied().ok_or_else(|| {
             let message =

@@ -6,8 +6,8 @@ use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::{LeafCount, LeafIndex};
 use pyralog_pyramid::{LatestBits, ProofScope, ProveError};
 use pyralog_records::{Schema, TreeHeadUpdate};
-use pyralog_sql::Session as _;
 use pyralog_sql::catalog::{ObjectId, Privileges, Relation};
+use pyralog_sql::{Required, Route, Session as _};
 use pyralog_types::{Datum, SqlError, SqlState};
 use tokio::task::block_in_place;
 
@@ -106,8 +106,12 @@ impl Context<'_> {
         })?;
         let schema = log.record_schema(index).map_err(prove_error)?;
         let table = ObjectId::new(schema.table_id);
-        self.catalog
-            .check_privileges(self.role(), table, Privileges::SELECT)?;
+        self.catalog.authorize(
+            self.role(),
+            table,
+            Required::All(Privileges::SELECT),
+            Route::Direct,
+        )?;
         let shown = match arguments.get(1) {
             Some(Datum::Array(names)) => {
                 let names = names.elements().iter().map(ToString::to_string);

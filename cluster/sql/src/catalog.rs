@@ -28,6 +28,7 @@ mod role;
 mod search_path;
 mod system;
 mod table;
+mod view_options;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub use self::table::{
     Column, ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation, Index,
     IndexColumn, IndexTerm, ReferentialAction, RowKey, Table,
 };
+pub use self::view_options::ViewOptions;
 
 /// All definitions of a database, at one version.
 #[derive(Clone, Debug)]

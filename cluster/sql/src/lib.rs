@@ -34,6 +34,7 @@ mod stack;
 mod statement;
 pub mod write;
 
+pub use privilege::{Required, Route, SECRET_RELATIONS};
 pub use pyralog_parser::ast::{
     CopyCommand, CopySource, CursorMove, DiscardTarget, DoBlock, DoStatement, ExceptionHandler,
     IsolationLevel, LockStrength, LockWait, SessionCommand, Syntax, TableLockMode,

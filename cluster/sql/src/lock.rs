@@ -20,7 +20,7 @@ use pyralog_types::{SqlError, SqlState};
 
 use crate::catalog::{ObjectId, ObjectName, Privileges, Relation, Table};
 use crate::ddl::view_relations;
-use crate::privilege::RelationAccess;
+use crate::privilege::{RelationAccess, Required, Route};
 use crate::session::Environment;
 use crate::{LockStrength, LockWait, TableLockMode};
 
@@ -154,10 +154,15 @@ pub fn explicit_locks(
         if matches!(relation, Relation::Sequence(_)) || !seen.insert((relation.id(), role)) {
             continue;
         }
-        catalog.check_any_privilege(role, relation.id(), sufficient)?;
+        catalog.authorize(
+            role,
+            relation.id(),
+            Required::Any(sufficient),
+            Route::Resolved,
+        )?;
         locks.extend(TableLock::new(relation.id(), mode));
         if let Relation::View(view) = relation {
-            let owner = catalog.access(view.id).owner;
+            let owner = environment.view_role(view);
             let used = view_relations(view, catalog).into_iter();
             pending.extend(used.filter_map(|id| Some((catalog.relation(id)?, owner))));
         }

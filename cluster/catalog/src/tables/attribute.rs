@@ -60,6 +60,9 @@ fn storage(type_id: &Datum, sql_type: &SqlType) -> Storage {
     })
 }
 
+/// Collation of all text in the tables of the system.
+const C_COLLATION: u32 = 950;
+
 /// Builder of the rows of `pg_attribute`.
 struct Attributes {
     template: Template<16>,
@@ -146,6 +149,12 @@ impl Attributes {
     fn push(&mut self, attribute: Attribute<'_>) {
         let storage = storage(&attribute.type_id, &attribute.sql_type);
         let [length, is_by_value, alignment, storage, collation] = storage;
+        let is_system = Layout::find_id(attribute.relation).is_some_and(|layout| !layout.is_view);
+        let collation = if is_system && collation != oid(0) {
+            oid(C_COLLATION)
+        } else {
+            collation
+        };
         let is_array = matches!(attribute.sql_type, SqlType::Array(_));
         self.rows.push(self.template.row([
             id(attribute.relation),
@@ -253,7 +262,9 @@ pub(super) fn system_attributes() -> Vec<Row> {
     let mut attributes = Attributes::new();
     for layout in &*LAYOUTS {
         for (number, column) in (1..).zip(&layout.columns) {
-            let type_id = types.get(&text(column.type_name));
+            let type_id = types
+                .get(&text(column.type_name))
+                .or_else(|| types.get(&text("text")));
             let attribute = Attribute::new(layout.id, number, column.name, column.sql_type());
             attributes.push(Attribute {
                 type_id: type_id.map_or(oid(0), |found| (*found).clone()),

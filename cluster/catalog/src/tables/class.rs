@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use pyralog_sql::Environment;
 use pyralog_sql::catalog::{Catalog, ConstraintKind, ObjectId, Relation};
+use pyralog_sql::{Environment, SECRET_RELATIONS};
 use pyralog_types::{Datum, SqlError};
 
 use super::extension::external_objects;
@@ -21,7 +21,7 @@ const PG_NAMESPACE: u32 = 2_615;
 const HEAP: u32 = 2;
 const BTREE: u32 = 403;
 
-fn template() -> Template<16> {
+fn template() -> Template<17> {
     let columns = [
         "oid",
         "relname",
@@ -39,6 +39,7 @@ fn template() -> Template<16> {
         "relowner",
         "relacl",
         "relpersistence",
+        "reloptions",
     ];
     let defaults = [
         ("reloftype", oid(0)),
@@ -63,7 +64,7 @@ fn template() -> Template<16> {
 
 /// Returns the privileges on a relation of the system catalogue.
 fn system_access(relation: &Layout) -> Datum {
-    let is_secret = ["pg_authid", "pg_shadow"].contains(&relation.name);
+    let is_secret = SECRET_RELATIONS.contains(&relation.name);
     let everybody = (!is_secret).then_some("=r/postgres");
     let access = ["postgres=arwdDxt/postgres"].into_iter().chain(everybody);
     array(access.map(text).collect())
@@ -115,6 +116,7 @@ pub(super) fn system_classes() -> Vec<Row> {
             id(ObjectId::SUPERUSER),
             system_access(layout),
             text("p"),
+            Datum::Null,
         ])
     });
     rows.collect()
@@ -131,6 +133,19 @@ fn tables_with_references(catalog: &Catalog) -> BTreeSet<ObjectId> {
         }
     }
     found
+}
+
+/// Returns the options of a view; NULL if there are none.
+fn options(relation: &Relation) -> Datum {
+    let Relation::View(view) = relation else {
+        return Datum::Null;
+    };
+    let options: Vec<_> = view.options.texts().map(|option| text(&option)).collect();
+    if options.is_empty() {
+        Datum::Null
+    } else {
+        array(options)
+    }
 }
 
 /// Returns the relations of users.
@@ -179,6 +194,7 @@ pub(super) fn classes(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErro
             owner(own, environment.catalog),
             access_list(own, environment.catalog),
             text(persistence),
+            options(relation),
         ]));
         for index in indexes {
             rows.push(template.row([
@@ -198,6 +214,7 @@ pub(super) fn classes(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErro
                 owner(own, environment.catalog),
                 Datum::Null,
                 text(persistence),
+                Datum::Null,
             ]));
         }
     }

@@ -8,7 +8,9 @@ use pyralog_sql::shared::{
     DatabaseReader as _, MemberInfo, RowState, SharedCommand, SharedRowProof, Step, list_members,
     read_schema, table_of,
 };
-use pyralog_sql::{Environment, Session as _, SqlType, SystemRelation, VirtualRelation};
+use pyralog_sql::{
+    Environment, Required, Route, Session as _, SqlType, SystemRelation, VirtualRelation,
+};
 use pyralog_types::{Datum, SqlError, SqlState, Text};
 
 use super::Shared;
@@ -106,8 +108,12 @@ impl Context<'_> {
         let table = table_of(key)
             .and_then(|table| rows.catalog.table(table))
             .ok_or_else(no_row)?;
-        rows.catalog
-            .check_privileges(self.role(), table.id, Privileges::SELECT)?;
+        rows.catalog.authorize(
+            self.role(),
+            table.id,
+            Required::All(Privileges::SELECT),
+            Route::Direct,
+        )?;
         let stored = RowState::decode(&rows.state.get(key)?.ok_or_else(no_row)?)?;
         let state_key = rows.state.state_key(key).ok_or_else(no_row)?;
         let chain = wait_blocking(shared.chain.prove(state_key, stored.height))?;

@@ -131,3 +131,75 @@ async fn anchors_need_a_privilege() {
     }
     server.stop().await;
 }
+
+/// Tables with a secret, and a role that may see only other rows through a view.
+const SECRETS: &str = "CREATE ROLE eve;
+    CREATE TABLE docs (id int PRIMARY KEY CHECK (id > 0), body text);
+    INSERT INTO docs VALUES (2, 'SECRET'), (3, '1');
+    CREATE TABLE acl AS SELECT 'eve' AS name, id FROM docs;
+    CREATE VIEW own WITH (security_barrier) AS
+        SELECT d.*, body::int AS number FROM docs d JOIN acl USING (id) WHERE name = current_user;
+    GRANT SELECT ON own TO eve; GRANT UPDATE ON docs TO eve;
+    CREATE SCHEMA closed; CREATE TABLE closed.t AS TABLE docs; GRANT SELECT ON closed.t TO eve";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hidden_rows_stay_hidden_in_history_proofs_errors_and_both_engines() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let client = server.connect().await;
+    let run = async |sql: &str| rows(&client, sql).await.unwrap();
+    run(SECRETS).await;
+    let version = run("SELECT current_version()").await;
+    let record = run("SELECT min(_record) FROM history('closed.t')").await;
+    let table = run("SELECT 'closed.t'::regclass::oid").await;
+    run("DELETE FROM acl WHERE id = 2; SET ROLE eve").await;
+    for sql in [
+        format!("SELECT body FROM own AS OF VERSION {version}"),
+        format!("SELECT prove({record})"),
+        format!("SELECT * FROM history('{table}')"),
+    ] {
+        assert_eq!(failure(&client, &sql).await, "42501", "{sql}");
+    }
+    for sql in ["UPDATE docs SET id = NULL", "UPDATE docs SET id = 0"] {
+        let error = rows(&client, sql).await.unwrap_err();
+        let error = error.as_db_error().unwrap();
+        assert_eq!((&error.code().code()[..2], error.detail()), ("23", None));
+    }
+    for engine in ["row", "datafusion"] {
+        run(&format!("SET pyralog.engine = {engine}")).await;
+        for condition in [
+            "body::int = 1",
+            "number = 1",
+            "id = 3 OR 1 / (SELECT 0) = 1",
+        ] {
+            assert_eq!(
+                run(&format!("SELECT count(*) FROM own WHERE {condition}")).await,
+                "1"
+            );
+        }
+    }
+    assert!(
+        run("EXPLAIN SELECT * FROM own WHERE id = 3")
+            .await
+            .contains("Index Cond: (d.id = 3)")
+    );
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn definitions_cannot_call_administrative_functions() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let client = server.connect().await;
+    rows(&client, "CREATE TABLE t (a bigint)").await.unwrap();
+    for sql in [
+        "ALTER TABLE t ADD CHECK (backup('/nowhere/copy') > 0) NOT VALID",
+        "ALTER TABLE t ALTER a SET DEFAULT anchor()",
+        "CREATE TABLE u (stolen bytea DEFAULT prove(1))",
+        "CREATE VIEW v AS SELECT * FROM pg_terminate_backend(1)",
+        "CREATE VIEW v AS SELECT (SELECT set_config('role', 'none', false))",
+    ] {
+        assert_eq!(failure(&client, sql).await, "0A000", "{sql}");
+    }
+    server.stop().await;
+}

@@ -64,6 +64,11 @@ async fn catalogue_functions_are_those_of_postgresql() {
     replay("catalog").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn views_and_errors_hide_what_postgresql_hides() {
+    replay("leaks").await;
+}
+
 async fn replay(script: &str) {
     let text = std::fs::read_to_string(path(script)).unwrap();
     let dir = tempfile::tempdir().unwrap();
@@ -91,7 +96,7 @@ async fn replay(script: &str) {
 #[tokio::test]
 #[ignore = "asks a PostgreSQL server"]
 async fn record_privileges() {
-    for script in ["privileges", "settings", "catalog"] {
+    for script in ["privileges", "settings", "catalog", "leaks"] {
         record(script).await;
     }
 }

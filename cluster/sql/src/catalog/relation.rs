@@ -6,6 +6,7 @@ use pyralog_types::{ColumnType, EnumType};
 
 use super::search_path::SearchPath;
 use super::table::{ColumnPosition, Table};
+use super::view_options::ViewOptions;
 use super::{Name, ObjectId};
 
 /// Schema: a namespace for relations and types.
@@ -44,6 +45,8 @@ pub struct View {
     /// Schemas in which the query finds its relations: those of the session that created the
     /// view.
     pub search_path: SearchPath,
+    /// Options.
+    pub options: ViewOptions,
 }
 
 /// Sequence of numbers.

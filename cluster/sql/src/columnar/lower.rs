@@ -160,6 +160,8 @@ impl Lowering<'_> {
                 }
                 Ok(lowered)
             }
+            // The engine reorders joins and conditions, so it may only run what is below a barrier.
+            Plan::Barrier(_) => Err(Unsupported("security barrier")),
             _ => Err(Unsupported("node")),
         })
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pyralog_parser::ast::{
     AlterTable, ColumnChange, ColumnSyntax, ConstraintRule, ConstraintSyntax, GenerationSyntax,
-    ObjectKind, TableChange,
+    ObjectKind, TableChange, Tuning,
 };
 use pyralog_types::{ColumnType, Datum, SqlError, SqlState};
 
@@ -108,6 +108,9 @@ impl Change<'_> {
                     let message = format!("cannot change owner of index \"{}\"", alter.name.name);
                     self.warn(SqlState::WARNING, message);
                 }
+                TableChange::Tuning(option) if matches!(relation, Relation::View(_)) => {
+                    self.change_view_options(id, option)?;
+                }
                 TableChange::Tuning(option) if id != relation.id() => {
                     check_index_tuning(std::slice::from_ref(option))?
                 }
@@ -140,6 +143,22 @@ impl Change<'_> {
             }
         }
         Ok(())
+    }
+
+    fn change_view_options(&mut self, id: ObjectId, change: &Tuning) -> Result<(), SqlError> {
+        let Some(Relation::View(view)) = self.catalog.relation(id) else {
+            unreachable!("the caller has found the view");
+        };
+        let mut view = (**view).clone();
+        match change {
+            Tuning::Parameters(options) => view.options.set(options)?,
+            Tuning::ResetParameters(options) => view.options.reset(options)?,
+            _ => {
+                let message = format!("\"{}\" is not a table", view.name);
+                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+            }
+        }
+        self.put_relation(view.into())
     }
 
     fn change_table(&mut self, id: ObjectId, change: &TableChange) -> Result<(), SqlError> {

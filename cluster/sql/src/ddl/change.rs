@@ -45,7 +45,14 @@ impl<'a> Change<'a> {
     pub(super) fn new(base: &'a Environment<'a>, limits: Limits, writes: &'a mut WriteSet) -> Self {
         Self {
             base,
-            permanent_path: SearchPath::new(base.search_path.schemas().to_vec()),
+            permanent_path: SearchPath::new(
+                base.search_path
+                    .schemas()
+                    .iter()
+                    .filter(|name| **name != Name::temporary())
+                    .cloned()
+                    .collect(),
+            ),
             catalog: base.catalog.clone(),
             writes,
             limits,
@@ -164,6 +171,9 @@ impl<'a> Change<'a> {
             && !matches!(relation, Relation::Sequence(_))
         {
             return Err(CatalogError::DuplicateType(relation.name().clone()).into());
+        }
+        if let Relation::Table(table) = &relation {
+            self.check_column_types(table)?;
         }
         let is_new = self.catalog.relation(relation.id()).is_none();
         let views = self.adapted_views(&relation)?;

@@ -16,6 +16,7 @@ use crate::catalog::{
     ObjectId, Privileges, Relation, RowKey, Table,
 };
 use crate::position::Locate as _;
+use crate::privilege::{Required, Route};
 use crate::query::{AssignmentTarget, BoundExpression, bind_expression};
 use crate::sql_type::SqlType;
 use crate::write::find_parent_key;
@@ -228,8 +229,12 @@ impl Change<'_> {
             match self.require(&reference.table)?.1 {
                 Relation::Table(parent) if parent.name == reference.table.name => {
                     let needed = Privileges::REFERENCES;
-                    self.catalog
-                        .check_privileges(self.role(), parent.id, needed)?;
+                    self.catalog.authorize(
+                        self.role(),
+                        parent.id,
+                        Required::All(needed),
+                        Route::Direct,
+                    )?;
                     (*parent).clone()
                 }
                 _ => {

@@ -14,7 +14,7 @@ use super::tuning::check_table_tuning;
 use super::view::stored_query;
 use crate::catalog::{
     Column, Generation, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath, SqlSchema,
-    Table, UserType, View,
+    Table, UserType, View, ViewOptions,
 };
 use crate::privilege::forbidden;
 use crate::query::{Run, prepare_query, prepare_view};
@@ -235,12 +235,8 @@ impl Change<'_> {
     }
 
     pub(super) fn create_view(&mut self, syntax: &CreateView) -> Result<(), SqlError> {
-        if let Some(option) = syntax.options.first() {
-            return Err(SqlError::unsupported(format!(
-                "the view option \"{}\"",
-                option.name
-            )));
-        }
+        let mut options = ViewOptions::default();
+        options.set(&syntax.options)?;
         let mut schema = self.target_schema(&syntax.name)?;
         let mut prepared = prepare_query(&syntax.query, &[], &self.parts().0)?;
         if !schema.is_temporary() && prepared.reads_temporary_relations() {
@@ -326,6 +322,7 @@ impl Change<'_> {
             columns,
             query,
             search_path,
+            options,
         };
         self.put_relation(view.into())
     }

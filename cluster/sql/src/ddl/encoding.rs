@@ -19,7 +19,7 @@ use self::role::{StoredAccess, StoredRole};
 use crate::catalog::{
     Catalog, Column, ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation,
     Index, IndexColumn, IndexTerm, Name, ObjectId, ReferentialAction, Relation, RowKey, SearchPath,
-    Sequence, SqlSchema, Table, UserType, View,
+    Sequence, SqlSchema, Table, UserType, View, ViewOptions,
 };
 use crate::sql_type::{NamedType, SqlType, parse_type_name};
 
@@ -151,6 +151,7 @@ pub(super) struct StoredView {
     columns: Vec<String>,
     query: String,
     search_path: Vec<String>,
+    options: ViewOptions,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -264,6 +265,7 @@ impl StoredDefinition {
                 name: view.name.to_string(),
                 columns: view.columns.iter().map(ToString::to_string).collect(),
                 query: view.query.clone(),
+                options: view.options.clone(),
                 search_path: {
                     let schemas = view.search_path.schemas().iter();
                     schemas.map(ToString::to_string).collect()
@@ -315,6 +317,7 @@ impl StoredDefinition {
                     name: name(&stored.name)?,
                     columns: columns.collect::<Result<_, _>>()?,
                     query: stored.query,
+                    options: stored.options,
                     search_path: SearchPath::new(schemas.collect::<Result<_, _>>()?),
                 };
                 catalog.put_relation(view.into())

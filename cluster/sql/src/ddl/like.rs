@@ -13,6 +13,7 @@ use crate::catalog::{
     Column, ColumnPosition, Constraint, ConstraintKind, Generation, Index, IndexTerm, Name,
     ObjectId, Privileges, Relation, RowKey, Table,
 };
+use crate::privilege::{Required, Route};
 
 /// Replaces a position in the source by that of its copy.
 fn map_position(position: &mut ColumnPosition, source: &Table, table: &Table) {
@@ -32,8 +33,12 @@ impl Change<'_> {
             }
         };
         let mut source = (*original).clone();
-        self.catalog
-            .check_privileges(self.role(), source.id, Privileges::SELECT)?;
+        self.catalog.authorize(
+            self.role(),
+            source.id,
+            Required::All(Privileges::SELECT),
+            Route::Direct,
+        )?;
         let has = |part| like.parts.contains(&part);
         for column in &mut source.columns {
             column.default.take_if(|_| !has(LikePart::Defaults));

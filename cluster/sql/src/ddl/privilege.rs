@@ -6,7 +6,7 @@ use pyralog_types::{SqlError, SqlState};
 use super::change::{Change, unknown_relation};
 use super::drop::Dependents;
 use crate::catalog::{
-    Access, Catalog, Grant, ObjectClass, ObjectId, ObjectName, Privileges, Relation, Rights,
+    Access, Catalog, Grant, ObjectClass, ObjectId, ObjectName, Privileges, Relation, Rights, Table,
 };
 use crate::privilege::{denied, forbidden};
 
@@ -133,7 +133,24 @@ impl Change<'_> {
 
     /// Checks that the current role can change and drop an object.
     pub(super) fn check_owner(&self, object: ObjectId) -> Result<(), SqlError> {
+        self.catalog.check_schema_of(self.role(), object)?;
         self.catalog.check_owner(self.role(), object)
+    }
+
+    /// Checks that the current role may use the types of the new and changed columns of a table.
+    pub(super) fn check_column_types(&self, table: &Table) -> Result<(), SqlError> {
+        let before = self.catalog.table(table.id);
+        for (position, column) in table.visible_columns() {
+            let old = before.and_then(|before| before.column(position));
+            if old.is_none_or(|old| old.column_type != column.column_type)
+                && let Some(id) = self.catalog.type_id(&(&column.column_type).into())
+                && let Some(own) = self.catalog.user_type(id)
+            {
+                self.catalog
+                    .check_privileges(self.role(), own.id, Privileges::USAGE)?;
+            }
+        }
+        Ok(())
     }
 
     /// Checks that the current role can create objects in a schema.
@@ -220,6 +237,7 @@ impl Change<'_> {
             });
         }
         for object in self.grant_objects(target)? {
+            self.catalog.check_schema_of(self.role(), object)?;
             let class = self.catalog.object_class(object);
             let class = class.unwrap_or(ObjectClass::Relation);
             let wanted = self.wanted_privileges(privileges, target, object, class)?;

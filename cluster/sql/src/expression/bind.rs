@@ -33,7 +33,7 @@ use super::signature::Function;
 use super::{Call, CallTypes, CastContext, Expression, TypedExpression};
 use crate::catalog::{ObjectId, Privileges, SearchPath};
 use crate::position::Locate as _;
-use crate::privilege::RelationAccess;
+use crate::privilege::{RelationAccess, Route};
 use crate::query::{PointInTime, ResolvedNames, Scope, SortKey};
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
@@ -188,6 +188,11 @@ impl<'a> Binder<'a> {
             role: self.role,
             relation,
             privileges,
+            route: if self.is_view {
+                Route::Resolved
+            } else {
+                Route::Direct
+            },
         });
     }
 

@@ -176,9 +176,11 @@ pub(crate) fn parse_text(
             Datum::Timestamptz(Timestamp::parse_with_zone(text, zone)?)
         }
         SqlType::Char => Datum::Char(parse_plain(text)?),
-        SqlType::Unknown | SqlType::PgNodeTree | SqlType::Aclitem | SqlType::Void => {
+        SqlType::Aclitem => {
+            super::privilege::check_item(text)?;
             Datum::Text(parse_plain(text)?)
         }
+        SqlType::Unknown | SqlType::PgNodeTree | SqlType::Void => Datum::Text(parse_plain(text)?),
         SqlType::Name => Datum::Text(parse_plain(&text[..text.floor_char_boundary(63)])?),
         SqlType::CharByte => char_datum(char_byte(text)),
         SqlType::Json => {

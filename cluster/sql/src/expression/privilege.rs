@@ -68,7 +68,7 @@ pub(super) fn has_privilege(
         } else {
             rights.privileges
         };
-        own.has(*privilege)
+        !(own & *privilege).is_empty()
     };
     Ok(Datum::Bool(wanted.iter().any(has)))
 }
@@ -210,6 +210,10 @@ fn parse_privileges(list: &str, possible: Privileges) -> Result<Vec<(Privileges,
             Some(name) => (name.trim_end(), true),
             None => (upper.as_str(), false),
         };
+        // This privilege of old versions of PostgreSQL is never held.
+        if name == "RULE" && possible.has(Privileges::TRIGGER) {
+            return Ok((Privileges::NONE, false));
+        }
         let found = Privileges::from_name(name).filter(|found| possible.has(*found));
         let found = found.ok_or_else(|| {
             SqlError::parameter(format!("unrecognized privilege type: \"{item}\""))
@@ -335,6 +339,18 @@ pub(super) fn explode(arguments: &[Datum], catalog: &Catalog) -> Result<Datum, S
         }
     }
     array::build(rows)
+}
+
+/// Checks the syntax of an `aclitem`.
+pub(super) fn check_item(item: &str) -> Result<(), SqlError> {
+    let is_letter = |letter| "*sA".contains(letter) || Privileges::name_of(letter).is_some();
+    if split_item(item)
+        .is_some_and(|(_, letters, grantor)| letters.chars().all(is_letter) && !grantor.is_empty())
+    {
+        return Ok(());
+    }
+    let message = format!("invalid access control list item: \"{item}\"");
+    Err(SqlError::new(SqlState::INVALID_TEXT, message))
 }
 
 /// Splits `grantee=privileges/grantor`, in which names may have quotes.

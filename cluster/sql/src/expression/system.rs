@@ -10,8 +10,10 @@ use super::convert::new_text;
 use super::functions::array;
 use super::privilege;
 use super::quote_identifier;
-use crate::catalog::{Catalog, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath};
-use crate::privilege::denied;
+use crate::catalog::{
+    Catalog, Name, ObjectId, ObjectName, Privileges, Relation, SYSTEM_SCHEMAS, SearchPath,
+};
+use crate::privilege::{Required, Route};
 use crate::session::Environment;
 use crate::sql_type::{NamedType, SqlType, TypeModifier, parse_type_name};
 
@@ -224,20 +226,17 @@ fn sequence_function(
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
     let id = id.unwrap_or(ObjectId::new(0));
-    let needed: &[_] = match function {
-        "nextval" => &[Privileges::USAGE, Privileges::UPDATE],
-        "currval" | "pg_sequence_last_value" => &[Privileges::USAGE, Privileges::SELECT],
-        "setval" => &[Privileges::UPDATE],
-        _ => &[],
+    let enough = match function {
+        "lastval" => return session.last_sequence_value(None).map(Datum::Int8),
+        "nextval" => Privileges::USAGE | Privileges::UPDATE,
+        "setval" => Privileges::UPDATE,
+        _ => Privileges::USAGE | Privileges::SELECT,
     };
-    let (catalog, role) = (environment.catalog, session.role());
-    let has = |needed: &Privileges| catalog.has_privileges(role, id, *needed);
-    if !needed.is_empty() && !needed.iter().any(has) {
-        return Err(denied(&catalog.object_text(id)));
-    }
+    environment
+        .catalog
+        .authorize(session.role(), id, Required::Any(enough), Route::Resolved)?;
     Ok(match (function, arguments) {
         ("nextval", _) => Datum::Int8(session.next_sequence_value(id)?),
-        ("currval", _) => Datum::Int8(session.last_sequence_value(Some(id))?),
         ("pg_sequence_last_value", _) => match session.sequence_state(id)? {
             Some((last, true)) => Datum::Int8(last),
             _ => Datum::Null,
@@ -247,7 +246,7 @@ fn sequence_function(
             session.set_sequence_value(id, *value, is_called)?;
             Datum::Int8(*value)
         }
-        _ => Datum::Int8(session.last_sequence_value(None)?),
+        _ => Datum::Int8(session.last_sequence_value(Some(id))?),
     })
 }
 
@@ -331,6 +330,15 @@ pub(super) fn find_relation_id(
         _ => {}
     }
     look_up_relation(&name, environment).ok_or_else(|| {
+        if let Some(schema) = name.schema.as_deref()
+            && !SYSTEM_SCHEMAS.contains(&schema)
+            && environment.catalog.find_schema(schema).is_none()
+        {
+            return SqlError::new(
+                SqlState::UNDEFINED_SCHEMA,
+                format!("schema \"{schema}\" does not exist"),
+            );
+        }
         let message = format!("relation \"{name}\" does not exist");
         SqlError::new(SqlState::UNDEFINED_TABLE, message)
     })
@@ -392,7 +400,13 @@ fn reference(function: &str, arguments: &[Datum], environment: &Environment<'_>)
     let (found, state, what) = match kind {
         "regclass" => {
             let found = match find_relation_id(&name, environment) {
-                Err(error) if is_lenient && error.state() == SqlState::UNDEFINED_TABLE => None,
+                Err(error)
+                    if is_lenient
+                        && [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_SCHEMA]
+                            .contains(&error.state()) =>
+                {
+                    None
+                }
                 found => Some(found?),
             };
             (found, SqlState::UNDEFINED_TABLE, "relation")

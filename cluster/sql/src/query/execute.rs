@@ -79,6 +79,7 @@ pub(crate) fn open(plan: &Plan, outer: &Outer) -> Box<dyn Cursor> {
         Plan::LockRows(node) => Box::new(lock::LockCursor::new(node, outer)),
         Plan::Limit(limit) => Box::new(sort::LimitCursor::new(limit, outer)),
         Plan::SetOperation(operation) => Box::new(combine::CombineCursor::new(operation, &outer)),
+        Plan::Barrier(input) => open(input, &outer),
         Plan::Counted(node) => Box::new(count::CountedCursor::new(node, &outer)),
         Plan::Analyze(node) => Box::new(count::AnalyzeCursor::new(node, outer)),
         Plan::ColumnarScan(number, _) => Box::new(ColumnarCursor(*number)),

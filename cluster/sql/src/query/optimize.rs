@@ -10,6 +10,7 @@
 //! finds one row.
 
 pub(super) mod access;
+mod barrier;
 mod estimate;
 mod join;
 mod order;
@@ -169,6 +170,7 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
             }
             filter(push(node.input, below).project(node.expressions), above)
         }
+        Plan::Barrier(input) => barrier::push_barrier(Arc::unwrap_or_clone(input), conditions),
         Plan::Join(node) => join::push_join(Arc::unwrap_or_clone(node), conditions),
         Plan::Aggregate(node) => push_aggregate(Arc::unwrap_or_clone(node), conditions),
         Plan::Window(node) => {

@@ -59,6 +59,8 @@ pub enum Plan {
     Limit(Arc<Limit>),
     /// `UNION`, `INTERSECT` or `EXCEPT`.
     SetOperation(Arc<SetOperation>),
+    /// Rows of a view with `security_barrier`. No expression above may see the rows that it leaves out.
+    Barrier(Arc<Plan>),
     /// Rows that are counted.
     Counted(Arc<Counted>),
     /// Lines of `EXPLAIN ANALYZE`.
@@ -458,6 +460,7 @@ impl Plan {
             Self::Limit(limit) => limit.input.width(),
             Self::SetOperation(operation) => operation.left.width(),
             Self::Counted(counted) => counted.input.width(),
+            Self::Barrier(input) => input.width(),
             Self::Analyze(_) => 1,
             Self::ColumnarScan(_, width) => *width,
         }

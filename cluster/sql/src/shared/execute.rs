@@ -31,8 +31,9 @@ use super::state::{
     DatabaseReader, Metadata, READER_KEYS, RowState, SharedStorage, TABLE_VERSIONS, VOTES, encode,
     load_shared_catalog, read, system_key, table_of,
 };
-use crate::catalog::{Catalog, ColumnPosition, Name, ObjectId, Privileges, SearchPath, Table};
+use crate::catalog::{Catalog, ColumnPosition, Name, ObjectId, SearchPath, Table};
 use crate::ddl::{load_catalog, schema_key};
+use crate::privilege::{Required, Route};
 use crate::query::Run;
 use crate::session::{Environment, NoSystemRelations, Session};
 use crate::stack::with_depth;
@@ -554,10 +555,8 @@ impl<'a> Transaction<'a> {
         }
         let grantee = self.grantee;
         let result = writer.apply_rows(&changes, &|table, needed| {
-            let checked = catalog.check_privileges(grantee, table.schema, Privileges::USAGE);
-            let checked =
-                checked.and_then(|()| catalog.check_privileges(grantee, table.id, needed));
-            checked.map_err(|error| {
+            let checked = catalog.authorize(grantee, table.id, Required::All(needed), Route::Direct);
+checked.map_err(|error| {
                 error
                     .with_hint("If there are several owners, they need a GRANT too. Referential actions need privileges on the referencing table.")
             })

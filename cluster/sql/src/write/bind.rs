@@ -27,7 +27,7 @@ use crate::catalog::{Generation, Name, ObjectName, Privileges, Relation, Table};
 use crate::expression::Expression;
 use crate::expression::bind::{Binder, Clause};
 use crate::position::Locate as _;
-use crate::privilege::RelationAccess;
+use crate::privilege::{RelationAccess, denied};
 use crate::query::{
     Context, Cte, CteScope, Locking, OutputColumn, Plan, ResultColumn, SYSTEM_COLUMN_COUNT, Scope,
     measure, measure_expression, optimize_bounded,
@@ -261,6 +261,18 @@ pub(crate) fn find_target(
 ) -> Result<Arc<Table>, SqlError> {
     if let Some(schema) = &name.schema {
         environment.check_schema(schema)?;
+    }
+    if environment
+        .find_system_relation(name.schema.as_deref(), &name.name)
+        .is_some()
+    {
+        return Err(
+            if environment.catalog.is_superuser(environment.session.role()) {
+                SqlError::unsupported("writing to a system relation")
+            } else {
+                denied(&format!("table {}", name.name))
+            },
+        );
     }
     let found = environment
         .catalog

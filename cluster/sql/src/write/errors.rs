@@ -1,11 +1,14 @@
 //! Errors of constraints, with the fields that PostgreSQL gives them.
+//!
+//! A detail contains values only if the current role may read their table.
 
 use pyralog_types::{Datum, ErrorObject, SqlError, SqlState};
 
 use super::row::{column_names, describe_key, describe_row, typed_values};
 use super::rules::{IndexRule, ReferenceRule, TableRules};
-use crate::catalog::Table;
+use crate::catalog::{Privileges, Table};
 use crate::expression::quote_identifier;
+use crate::privilege::{Required, Route};
 use crate::session::Environment;
 
 /// Returns the object of an error about a table.
@@ -18,6 +21,20 @@ pub(crate) fn table_object(schema: &str, table: &Table) -> ErrorObject {
 }
 
 impl TableRules {
+    /// Adds a detail with values of the table, if the current role may see them.
+    fn add_values(
+        &self,
+        error: SqlError,
+        detail: String,
+        environment: &Environment<'_>,
+    ) -> SqlError {
+        if can_read(&self.table, environment) {
+            error.with_detail(detail)
+        } else {
+            error
+        }
+    }
+
     fn constraint_object(&self, constraint: &str) -> ErrorObject {
         ErrorObject {
             constraint: Some(constraint.to_owned()),
@@ -40,8 +57,9 @@ impl TableRules {
             column: Some(column.to_owned()),
             ..table_object(&self.schema_name, &self.table)
         };
-        Ok(SqlError::new(SqlState::NOT_NULL_VIOLATION, message)
-            .with_detail(format!("Failing row contains {row}."))
+        let error = SqlError::new(SqlState::NOT_NULL_VIOLATION, message);
+        Ok(self
+            .add_values(error, format!("Failing row contains {row}."), environment)
             .with_object(object))
     }
 
@@ -56,8 +74,9 @@ impl TableRules {
             self.table.name
         );
         let row = describe_row(&self.table, row, environment)?;
-        Ok(SqlError::new(SqlState::CHECK_VIOLATION, message)
-            .with_detail(format!("Failing row contains {row}."))
+        let error = SqlError::new(SqlState::CHECK_VIOLATION, message);
+        Ok(self
+            .add_values(error, format!("Failing row contains {row}."), environment)
             .with_object(self.constraint_object(constraint)))
     }
 
@@ -78,7 +97,7 @@ impl TableRules {
         let values = typed_values(&self.table, columns, row);
         let names = column_names(&self.table, columns);
         let key = describe_key(&quoted(&names), &values, environment)?;
-        Ok(self.duplicate_error(self.row_key_name(), &key))
+        Ok(self.duplicate_error(self.row_key_name(), &key, environment))
     }
 
     /// Returns the error for a row whose values exist already in a unique index.
@@ -92,13 +111,18 @@ impl TableRules {
         let values: Vec<_> = values.iter().cloned().zip(types).collect();
         let names = index.column_names(&self.table);
         let key = describe_key(&names, &values, environment)?;
-        Ok(self.duplicate_error(&index.index.name, &key))
+        Ok(self.duplicate_error(&index.index.name, &key, environment))
     }
 
-    fn duplicate_error(&self, constraint: &str, key: &str) -> SqlError {
+    fn duplicate_error(
+        &self,
+        constraint: &str,
+        key: &str,
+        environment: &Environment<'_>,
+    ) -> SqlError {
         let message = format!("duplicate key value violates unique constraint \"{constraint}\"");
-        SqlError::new(SqlState::UNIQUE_VIOLATION, message)
-            .with_detail(format!("Key {key} already exists."))
+        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message);
+        self.add_values(error, format!("Key {key} already exists."), environment)
             .with_object(self.constraint_object(constraint))
     }
 
@@ -116,6 +140,9 @@ impl TableRules {
         );
         let detail = match values {
             None => "MATCH FULL does not allow mixing of null and nonnull key values.".to_owned(),
+            Some(_) if !can_read(&self.table, environment) => {
+                format!("Key is not present in table \"{}\".", reference.parent.name)
+            }
             Some(values) => {
                 let types = reference.own_types();
                 let values: Vec<_> = values.iter().cloned().zip(types).collect();
@@ -145,14 +172,30 @@ impl TableRules {
         let values: Vec<_> = values.iter().cloned().zip(types).collect();
         let names = column_names(&reference.parent, &reference.key.referenced_columns);
         let key = describe_key(&names, &values, environment)?;
+        let key = if can_read(&reference.parent, environment) {
+            format!("Key {key}")
+        } else {
+            "Key".to_owned()
+        };
         let detail = format!(
-            "Key {key} is still referenced from table \"{}\".",
+            "{key} is still referenced from table \"{}\".",
             self.table.name
         );
         Ok(SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
             .with_detail(detail)
             .with_object(self.constraint_object(&reference.name)))
     }
+}
+
+fn can_read(table: &Table, environment: &Environment<'_>) -> bool {
+    let (role, select) = (
+        environment.session.role(),
+        Required::All(Privileges::SELECT),
+    );
+    environment
+        .catalog
+        .authorize(role, table.id, select, Route::Direct)
+        .is_ok()
 }
 
 fn quoted(names: &[String]) -> Vec<String> {

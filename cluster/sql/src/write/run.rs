@@ -21,7 +21,7 @@ use crate::catalog::{
     row_key,
 };
 use crate::expression::Expression;
-use crate::privilege::RelationAccess;
+use crate::privilege::{RelationAccess, Route};
 use crate::query::{Limits, Plan, ResultColumn, Run, SYSTEM_COLUMN_COUNT};
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
@@ -90,6 +90,7 @@ pub(crate) fn bind_copy(
             role,
             relation: table.id,
             privileges: Privileges::INSERT,
+            route: Route::Direct,
         },
         columns: columns.collect(),
         positions,

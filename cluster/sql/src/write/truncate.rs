@@ -10,6 +10,7 @@ use super::rules::TableRules;
 use super::write_set::WriteSet;
 use super::writer::Writer;
 use crate::catalog::{Privileges, Relation};
+use crate::privilege::{Required, Route};
 use crate::query::{Limits, Run};
 use crate::session::Environment;
 use crate::statement::StatementResult;
@@ -62,7 +63,7 @@ pub(crate) fn truncate(
     let role = environment.session.role();
     for rules in &tables {
         let (catalog, needed) = (environment.catalog, Privileges::TRUNCATE);
-        catalog.check_privileges(role, rules.table.id, needed)?;
+        catalog.authorize(role, rules.table.id, Required::All(needed), Route::Resolved)?;
         state.writes.check_idle(&rules.table, "TRUNCATE")?;
     }
     for rules in &tables {

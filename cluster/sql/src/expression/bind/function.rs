@@ -181,6 +181,9 @@ impl ExpressionBinder<'_> {
                 ));
             }
         };
+        if self.binder.is_view || self.binder.resolved.is_some() {
+            crate::privilege::check_stored_call(function.name)?;
+        }
         if self.binder.is_shared_definition {
             crate::shared::check_stored_function(&function)?;
         }

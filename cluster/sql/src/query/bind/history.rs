@@ -167,13 +167,7 @@ impl Context<'_> {
         let id = id.map(ObjectId::new);
         let catalog = self.binder.environment.catalog;
         match id.and_then(|id| catalog.relation(id)) {
-            Some(Relation::Table(table)) if Some(table.id) == id => {
-                if !self.binder.is_view {
-                    let needed = Privileges::USAGE;
-                    catalog.check_privileges(self.binder.role, table.schema, needed)?;
-                }
-                Ok(Arc::clone(table))
-            }
+            Some(Relation::Table(table)) if Some(table.id) == id => Ok(Arc::clone(table)),
             _ => {
                 let message = format!("{argument} is not a table");
                 let detail = "Only tables have a history.";

@@ -50,8 +50,8 @@ impl Context<'_> {
         } else {
             // The tables of a view are read at the same point, unless they have one of their own.
             let point = point.or_else(|| self.binder.as_of.clone());
-            let system_schema = schema.unwrap_or("pg_catalog");
-            if let Some(relation) = environment.system.relation(system_schema, name) {
+            if let Some((system_schema, relation)) = environment.find_system_relation(schema, name)
+            {
                 if point.is_some() {
                     let message = format!("system relation \"{name}\" has no earlier versions");
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -91,7 +91,7 @@ impl Context<'_> {
                         )
                     }
                     Relation::View(view) => {
-                        let owner = environment.catalog.access(view.id).owner;
+                        let owner = environment.view_role(view);
                         let bound = self.bind_view(view, owner, point)?;
                         let columns = output_columns(&bound);
                         (bound.plan, own_name(columns, None, schema.as_deref()))
@@ -110,8 +110,7 @@ impl Context<'_> {
         Ok(Factor::of_relation(plan, relation))
     }
 
-    /// Binds the query of a view in the schemas of its creation. The owner of the view needs the
-    /// privileges.
+    /// Binds the query of a view in the schemas of its creation. `owner` needs the privileges.
     fn bind_view(
         &self,
         view: &View,
@@ -147,6 +146,15 @@ impl Context<'_> {
         self.binder.next_cte.set(binder.next_cte.get());
         self.binder.size.set(binder.size.get());
         let accesses = binder.accesses.take();
+        if binder.as_of.is_some() {
+            // Earlier rows may pass conditions that hide them now, so the view lends no privileges.
+            for access in &accesses {
+                self.binder.require(access.relation, access.privileges);
+            }
+        }
+        if view.options.is_barrier() {
+            bound.plan = Plan::Barrier(Arc::new(bound.plan));
+        }
         self.binder.accesses.borrow_mut().extend(accesses);
         if bound.columns.len() != view.columns.len() {
             let message = format!("the columns of view \"{}\" have changed", view.name);

@@ -245,6 +245,10 @@ impl<'c> Explainer<'c> {
                 (Node::new("Limit", vec![input]), names)
             }
             Plan::SetOperation(operation) => self.set_operation(operation, outer),
+            Plan::Barrier(input) => {
+                let (input, names) = self.plan_node(input, outer);
+                (Node::new("Subquery Scan", vec![input]), names)
+            }
             Plan::Counted(counted) => {
                 let (mut node, names) = self.plan_node(&counted.input, outer);
                 let counts = self.counts.get(counted.number).copied();

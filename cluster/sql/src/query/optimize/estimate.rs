@@ -67,6 +67,7 @@ pub(super) fn rows(plan: &Plan) -> f64 {
         Plan::FunctionScan(_) => 20.0,
         Plan::CteScan(_) | Plan::ColumnarScan(..) => 100.0,
         Plan::With(with) => rows(&with.body),
+        Plan::Barrier(input) => rows(input),
         Plan::Counted(counted) => rows(&counted.input),
         Plan::Analyze(node) => rows(&node.input),
         Plan::Filter(filter) => rows(&filter.input) * filter.condition.selectivity(),

@@ -71,6 +71,7 @@ pub(super) fn prune(plan: &mut Plan, needed: &[bool]) {
             arguments.for_each(|argument| mark(argument, &mut below));
             prune(&mut set.input, &below);
         }
+        Plan::Barrier(input) => prune(Arc::make_mut(input), needed),
         Plan::Join(join) => prune_join(Arc::make_mut(join), needed),
         Plan::Aggregate(node) => prune_aggregate(Arc::make_mut(node)),
         Plan::Window(node) => prune_window(Arc::make_mut(node), needed),

@@ -95,6 +95,7 @@ impl Plan {
             Self::Scan(scan) => scan.mark.is_some(),
             Self::Filter(filter) => filter.input.exposes_mark(),
             Self::Project(project) => project.input.exposes_mark(),
+            Self::Barrier(input) => input.exposes_mark(),
             Self::Sort(sort) => sort.input.exposes_mark(),
             Self::Join(join) => join.right.exposes_mark() || join.left.exposes_mark(),
             _ => false,
@@ -130,6 +131,12 @@ fn trace_origins(plan: Plan, next_cte: &Cell<usize>) -> Result<LockRows, SqlErro
                 origin.columns = start..expressions.len();
             }
             node.input = node.input.project(expressions);
+            node
+        }
+        Plan::Barrier(input) if exposes_mark => {
+            let mut node = trace(Arc::unwrap_or_clone(input))?;
+            node.input = Plan::Barrier(Arc::new(node.input));
+            node.recheck = Plan::Barrier(Arc::new(node.recheck));
             node
         }
         Plan::Sort(sort) if exposes_mark => {

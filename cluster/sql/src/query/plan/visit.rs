@@ -91,6 +91,7 @@ impl Plan {
             | Self::With(_)
             | Self::LockRows(_)
             | Self::SetOperation(_)
+            | Self::Barrier(_)
             | Self::Counted(_)
             | Self::Analyze(_)
             | Self::ColumnarScan(..) => Ok(()),
@@ -186,6 +187,7 @@ impl Plan {
                 visit(&mut operation.left)?;
                 visit(&mut operation.right)
             }
+            Self::Barrier(input) => visit(Arc::make_mut(input)),
             Self::Counted(counted) => visit(&mut Arc::make_mut(counted).input),
             Self::Analyze(node) => visit(&mut Arc::make_mut(node).input),
         }

@@ -11,11 +11,13 @@ use pyralog_parser::{parse_expression, parse_query, quote_identifier};
 use pyralog_types::{SqlError, SqlState};
 
 use super::change::Change;
+use super::view::set_name;
 use crate::catalog::{
     Catalog, ConstraintKind, Generation, IndexTerm, Name, ObjectId, ObjectName, Relation,
     SearchPath, Table,
 };
 use crate::expression::parse_object_name;
+use crate::query::history_table_mut;
 use crate::sql_type::{NamedType, resolve_type_name};
 
 /// Catalogue and search path in which a text finds its objects.
@@ -145,6 +147,11 @@ impl VisitMut for Translator<'_> {
             && let Some(new) = self.translate_relation(name)
         {
             *name = new;
+        }
+        if let Some(new) = history_table_mut(&mut item.source)
+            .and_then(|text| self.translate_relation(&parse_object_name(text)?))
+        {
+            set_name(item, &new);
         }
         walk_from_item_mut(self, item);
     }

@@ -68,7 +68,8 @@ fn for_each_relation(query: &mut Query, visit: impl FnMut(&ObjectName, &mut From
     Relations(visit).visit_query(query);
 }
 
-fn set_name(item: &mut FromItem, new: &ObjectName) {
+/// Replaces the name of a relation, or of the table of `history`.
+pub(super) fn set_name(item: &mut FromItem, new: &ObjectName) {
     if let FromSource::Relation { name, .. } = &mut item.source {
         name.clone_from(new);
     } else if let Some(text) = history_table_mut(&mut item.source) {

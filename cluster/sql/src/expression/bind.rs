@@ -141,6 +141,8 @@ pub(crate) struct Collected {
     pub(crate) groupings: Vec<Vec<Expression>>,
     pub(crate) windows: Vec<WindowCall>,
     pub(crate) sets: Vec<SetCall>,
+    /// Name of the column of the last scalar subquery.
+    pub(crate) subquery_column: Option<std::sync::Arc<str>>,
     collations: Collations,
 }
 

@@ -364,17 +364,13 @@ impl Evaluator<'_> {
                 Some(rows) => rows,
                 None => self.run.cache_rows(&subquery.plan, self.environment)?,
             };
-            if let ([left], [Operator::Compare(Comparison::Equal)], false) =
-                (left, operators, is_all)
+            let is_equality =
+                |operator: &Operator| matches!(operator, Operator::Compare(Comparison::Equal));
+            if !is_all
+                && operators.iter().all(is_equality)
+                && let Some(result) = rows.search(left)
             {
-                // The usual `IN`: the rows are sorted.
-                return Ok(if rows.contains(left) {
-                    Datum::Bool(true)
-                } else if left.is_null() && !rows.is_empty() || rows.has_null() {
-                    Datum::Null
-                } else {
-                    Datum::Bool(false)
-                });
+                return Ok(result);
             }
             self.charge(rows.rows().len())?;
             for row in rows.rows() {

@@ -57,6 +57,11 @@ pub(crate) fn open(plan: &Plan, outer: &Outer) -> Box<dyn Cursor> {
         Plan::FunctionScan(scan) => Box::new(function::FunctionCursor::new(scan, outer)),
         Plan::CteScan(scan) => Box::new(cte::CteCursor::new(scan)),
         Plan::With(with) => Box::new(cte::WithCursor::new(with, outer)),
+        Plan::Filter(filter) if filter.is_one_time() => Box::new(OneTimeFilterCursor {
+            filter: Some(Arc::clone(filter)),
+            input: None,
+            outer,
+        }),
         Plan::Filter(filter) => Box::new(FilterCursor {
             input: open(&filter.input, &outer),
             filter: Arc::clone(filter),
@@ -131,6 +136,31 @@ impl Cursor for FilterCursor {
             }
         }
         Ok(None)
+    }
+}
+
+/// All rows of the input, or none.
+struct OneTimeFilterCursor {
+    /// `None` after the test.
+    filter: Option<Arc<Filter>>,
+    input: Option<Box<dyn Cursor>>,
+    outer: Outer,
+}
+
+impl Cursor for OneTimeFilterCursor {
+    fn next(&mut self, environment: &Environment<'_>, run: &Run) -> Result<Option<Row>, SqlError> {
+        if let Some(filter) = self.filter.take() {
+            run.charge_row(environment)?;
+            if run
+                .evaluator(environment, &self.outer)
+                .is_true(&filter.condition, &[])?
+            {
+                self.input = Some(open(&filter.input, &self.outer));
+            }
+        }
+        self.input
+            .as_mut()
+            .map_or(Ok(None), |input| input.next(environment, run))
     }
 }
 

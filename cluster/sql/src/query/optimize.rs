@@ -145,21 +145,9 @@ fn is_movable(condition: &Expression, expressions: &[Expression]) -> bool {
 }
 
 /// Applies conditions on the columns of a plan node as far down as possible.
-fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
+fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
     match plan {
-        Plan::Filter(node) => {
-            let Filter { input, condition } = Arc::unwrap_or_clone(node);
-            let mut own = Vec::new();
-            condition.into_conjuncts(&mut own);
-            let (volatile, own): (Vec<_>, Vec<_>) =
-                own.into_iter().partition(Expression::is_volatile);
-            if volatile.is_empty() {
-                conditions.extend(own);
-                push(input, conditions)
-            } else {
-                filter(filter(push(input, own), volatile), conditions)
-            }
-        }
+        Plan::Filter(node) => push_filter(Arc::unwrap_or_clone(node), conditions),
         Plan::Project(node) => {
             let node = Arc::unwrap_or_clone(node);
             let (mut below, above): (Vec<_>, Vec<_>) = conditions
@@ -251,8 +239,27 @@ fn push(plan: Plan, mut conditions: Vec<Expression>) -> Plan {
     }
 }
 
+/// Moves the conditions of a filter down, except volatile ones and those that are the same for all rows.
+fn push_filter(node: Filter, mut conditions: Vec<Expression>) -> Plan {
+    let mut own = Vec::new();
+    node.condition.into_conjuncts(&mut own);
+    let (volatile, own): (Vec<_>, Vec<_>) = own.into_iter().partition(Expression::is_volatile);
+    let (own, one_time): (Vec<_>, Vec<_>) = own.into_iter().partition(Expression::has_columns);
+    let plan = if volatile.is_empty() {
+        conditions.extend(own);
+        push(node.input, conditions)
+    } else {
+        filter(filter(push(node.input, own), volatile), conditions)
+    };
+    filter(plan, one_time)
+}
+
 /// Applies conditions on keys that all groups have before the rows are grouped.
 fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan {
+    if node.keys.is_empty() && node.aggregates.is_empty() {
+        // The only group exists whatever its rows are.
+        node.input = Plan::one_row();
+    }
     let sets = node.sets.clone();
     let is_key = |column: usize| sets.iter().all(|set| set.contains(&column));
     let (mut below, above): (Vec<_>, Vec<_>) = conditions.into_iter().partition(|condition| {

@@ -330,6 +330,13 @@ pub struct Analyze {
     pub(crate) options: ExplainOptions,
 }
 
+impl Filter {
+    /// Reports whether the condition is the same for all rows, so it is tested before any is read.
+    pub(crate) fn is_one_time(&self) -> bool {
+        !self.condition.has_columns() && !self.condition.is_volatile()
+    }
+}
+
 impl SetOperation {
     /// Returns the operation of the left side, if both are `UNION` and can run as one. Without `ALL`,
     /// duplicates disappear at the end.

@@ -53,6 +53,7 @@ impl NodeCounts {
 #[derive(Debug)]
 pub(crate) struct SortedRows {
     rows: Vec<Row>,
+    has_null: bool,
     _memory: Reservation,
 }
 
@@ -61,19 +62,21 @@ impl SortedRows {
         &self.rows
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.rows.is_empty()
-    }
-
-    /// Reports whether the first column of a row has a value, which is not NULL.
-    pub(crate) fn contains(&self, datum: &Datum) -> bool {
-        let found = self.rows.binary_search_by(|row| row[0].cmp(datum));
-        !datum.is_null() && found.is_ok()
-    }
-
-    /// Reports whether a first column is NULL. Those come last.
-    pub(crate) fn has_null(&self) -> bool {
-        self.rows.last().is_some_and(|row| row[0].is_null())
+    /// Returns the result of `IN`; `None` if that needs a comparison with each row because of NULLs.
+    pub(crate) fn search(&self, values: &[Datum]) -> Option<Datum> {
+        let is_complete = !values.iter().any(Datum::is_null);
+        if is_complete
+            && self
+                .rows
+                .binary_search_by(|row| row.as_slice().cmp(values))
+                .is_ok()
+        {
+            Some(Datum::Bool(true))
+        } else if self.rows.is_empty() || is_complete && !self.has_null {
+            Some(Datum::Bool(false))
+        } else {
+            (values.len() == 1).then_some(Datum::Null)
+        }
     }
 }
 
@@ -208,6 +211,7 @@ impl Run {
             &self.evaluator(environment, &[]),
         )?;
         let rows = Arc::new(SortedRows {
+            has_null: rows.iter().flatten().any(Datum::is_null),
             rows,
             _memory: memory,
         });

@@ -55,6 +55,8 @@ pub(crate) struct Level<'p> {
     captures: RefCell<Vec<Expression>>,
     /// Set while the relations are earlier items of a `FROM` that only `LATERAL` can name.
     pub(super) is_hidden: Cell<bool>,
+    /// Number of the next outer levels that have items of the same `FROM`.
+    pub(super) sibling_count: usize,
 }
 
 impl<'p> Level<'p> {
@@ -63,6 +65,7 @@ impl<'p> Level<'p> {
             scope,
             captures: RefCell::default(),
             is_hidden: Cell::new(false),
+            sibling_count: 0,
         }
     }
 
@@ -108,10 +111,10 @@ fn unknown_column(qualifier: &[Name], name: &str, is_table: bool) -> SqlError {
 
 /// Returns the only column of a name.
 fn column_named<'c>(
-    columns: &'c [ScopeColumn],
+    columns: impl IntoIterator<Item = &'c ScopeColumn>,
     name: &str,
 ) -> Result<Option<&'c ScopeColumn>, SqlError> {
-    let mut found = columns.iter().filter(|column| *column.name == *name);
+    let mut found = columns.into_iter().filter(|column| *column.name == *name);
     let first = found.next();
     if found.next().is_some() {
         let message = format!("column reference \"{name}\" is ambiguous");
@@ -186,6 +189,16 @@ impl<'p> Scope<'p> {
         std::iter::once((0, *self)).chain(outer.map(|(distance, level)| (distance, *level.scope)))
     }
 
+    /// Returns the outer scopes whose names conflict with those of the scope at a distance.
+    fn siblings(&self, distance: usize) -> impl Iterator<Item = &'p Scope<'p>> + use<'p> {
+        let count = self
+            .levels()
+            .take(distance)
+            .last()
+            .map_or(0, |level| level.sibling_count);
+        self.levels().skip(distance).take(count).map(Level::scope)
+    }
+
     /// Passes a value from the scope at a distance down to this one.
     fn capture(&self, distance: usize, value: TypedExpression) -> TypedExpression {
         match self.parent {
@@ -205,8 +218,15 @@ impl<'p> Scope<'p> {
                 .iter()
                 .filter(|relation| relation.is_named(qualifier));
             match (found.next(), found.next()) {
-                (Some(relation), None) => return Ok((distance, relation)),
-                (Some(_), Some(_)) => {
+                (Some(relation), None)
+                    if !self
+                        .siblings(distance)
+                        .flat_map(|sibling| sibling.relations)
+                        .any(|other| other.is_named(qualifier)) =>
+                {
+                    return Ok((distance, relation));
+                }
+                (Some(_), _) => {
                     let message = format!("table reference \"{name}\" is ambiguous");
                     return Err(SqlError::new(SqlState::AMBIGUOUS_ALIAS, message));
                 }
@@ -231,6 +251,8 @@ impl<'p> Scope<'p> {
         }
         for (distance, scope) in self.visible() {
             if let Some(column) = column_named(scope.columns, name)? {
+                let others = self.siblings(distance).flat_map(|sibling| sibling.columns);
+                column_named(others.chain([column]), name)?;
                 return Ok((distance, column));
             }
         }

@@ -48,6 +48,7 @@ impl ExpressionBinder<'_> {
         let (bound, captures) = self.bind_query(query)?;
         Self::single_column(&bound)?;
         let column = bound.columns[0].clone();
+        self.collected.subquery_column = Some(column.name);
         Ok(TypedExpression {
             expression: Self::subquery(SubqueryKind::Scalar, bound, captures),
             sql_type: column.sql_type,

@@ -430,7 +430,8 @@ impl Context<'_> {
             columns: &source.columns,
             ..self.empty_scope()
         };
-        let level = Level::new(&scope);
+        let mut level = Level::new(&scope);
+        level.sibling_count = source.nesting;
         level.is_hidden.set(is_hidden);
         let bound = bind(Context {
             outer: Some(&level),

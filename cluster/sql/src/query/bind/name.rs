@@ -5,6 +5,7 @@ use pyralog_types::{SqlError, SqlState};
 
 use super::OutputColumn;
 use crate::expression::TypedExpression;
+use crate::expression::bind::is_expansion;
 use crate::position::Locate as _;
 
 /// Finds the output column that a name or number in `ORDER BY` or `GROUP BY` means. `values` are
@@ -51,7 +52,12 @@ pub(super) fn find_output(
 
 /// Returns the name of an output column without alias.
 pub(crate) fn output_name(expr: &Expr) -> String {
-    find_name(expr).unwrap_or_else(|| {
+    bound_name(expr, None)
+}
+
+/// Like [`output_name`], with the column for which `*` stands in a subquery.
+pub(super) fn bound_name(expr: &Expr, expanded: Option<&str>) -> String {
+    find_name(expr, expanded).unwrap_or_else(|| {
         let mut expr = expr;
         while let ExprKind::Collate(inner, _) | ExprKind::Indirection(inner, _) = &expr.kind {
             expr = inner;
@@ -65,7 +71,7 @@ pub(crate) fn output_name(expr: &Expr) -> String {
 }
 
 /// Returns a name that is better than that of a cast or `CASE` around it.
-fn find_name(expr: &Expr) -> Option<String> {
+fn find_name(expr: &Expr, expanded: Option<&str>) -> Option<String> {
     let name: &str = match &expr.kind {
         ExprKind::Column(names) | ExprKind::Wildcard(names) => names.last()?,
         ExprKind::Indirection(root, steps) => {
@@ -73,15 +79,15 @@ fn find_name(expr: &Expr) -> Option<String> {
                 Indirection::Field(name) => Some(name.to_string()),
                 _ => None,
             });
-            return field.or_else(|| find_name(root));
+            return field.or_else(|| find_name(root, expanded));
         }
         ExprKind::Collate(inner, _)
         | ExprKind::Cast(inner, _)
         | ExprKind::Case {
             otherwise: Some(inner),
             ..
-        } => return find_name(inner),
-        ExprKind::Subquery(query) => return first_name(query),
+        } => return find_name(inner, expanded),
+        ExprKind::Subquery(query) => return first_name(query, expanded),
         ExprKind::Function(call) => &call.name.name,
         ExprKind::Exists(_) => "exists",
         ExprKind::Array(_) | ExprKind::ArrayQuery(_) => "array",
@@ -110,15 +116,18 @@ fn find_name(expr: &Expr) -> Option<String> {
 }
 
 /// Returns the name of the first column of a query.
-fn first_name(mut query: &Query) -> Option<String> {
+fn first_name(mut query: &Query, expanded: Option<&str>) -> Option<String> {
     loop {
         match &query.body {
             QueryBody::Select(select) => {
                 let item = select.items.first()?;
+                if is_expansion(&item.expr) {
+                    return expanded.map(str::to_owned);
+                }
                 return Some(
                     item.alias
                         .as_ref()
-                        .map_or_else(|| output_name(&item.expr), ToString::to_string),
+                        .map_or_else(|| bound_name(&item.expr, expanded), ToString::to_string),
                 );
             }
             QueryBody::Values(_) => return Some("column1".to_owned()),

@@ -13,7 +13,9 @@ use super::select::Outputs;
 use super::set_function::{called_sets, needed_sets, place_sets, project_sets};
 use super::{BoundQuery, Context};
 use crate::expression::bind::Clause;
-use crate::expression::{CastContext, Expression, ExpressionBinder, SetCall, TypedExpression};
+use crate::expression::{
+    CastContext, Expression, ExpressionBinder, SetCall, TypedExpression, Volatility,
+};
 use crate::position::Locate as _;
 use crate::query::Scope;
 use crate::query::plan::{Distinct, Limit, Plan, SortKey};
@@ -188,7 +190,7 @@ impl Ordering {
         let waiting = (0..values.len()).filter(|index| {
             let value = &values[*index];
             !self.compared.contains(index)
-                && (value.is_volatile() || !called_sets([value]).is_empty())
+                && (calls_volatile(value) || !called_sets([value]).is_empty())
         });
         let waiting: Vec<_> = waiting.collect();
         if waiting.is_empty() {
@@ -213,6 +215,11 @@ impl Ordering {
         }
         Some(later)
     }
+}
+
+/// Reports whether a value calls a volatile function outside of subqueries.
+fn calls_volatile(value: &Expression) -> bool {
+    value.contains(&mut |part| matches!(part, Expression::Call(call) if call.function.volatility == Volatility::Volatile))
 }
 
 impl Counts {

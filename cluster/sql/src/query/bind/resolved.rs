@@ -8,7 +8,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use pyralog_parser::ast::{
-    Expr, ExprKind, FromItem, FromSource, JoinCondition, Literal, Query, QueryBody, SelectItem,
+    Expr, ExprKind, FromItem, FromSource, JoinCondition, JoinType, Literal, Query, QueryBody,
+    SelectItem,
 };
 use pyralog_parser::visit::{self, VisitMut};
 use pyralog_types::{Name, ObjectName, SqlError};
@@ -190,6 +191,7 @@ impl VisitMut for ResolvedNames {
                         columns,
                         alias: None,
                     },
+                    Some(_) if join.join_type == JoinType::Inner => JoinCondition::Cross,
                     Some(_) => JoinCondition::On(ExprKind::Literal(Literal::Bool(true)).into()),
                 };
             }

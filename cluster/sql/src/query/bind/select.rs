@@ -212,9 +212,10 @@ pub(crate) fn bind_columns<'s>(
             }
         } else {
             let value = binder.bind(expr)?;
-            let name = alias
-                .as_deref()
-                .map_or_else(|| name::output_name(expr).into(), Arc::from);
+            let name = alias.as_deref().map_or_else(
+                || name::bound_name(expr, binder.collected.subquery_column.as_deref()).into(),
+                Arc::from,
+            );
             let qualified = binder
                 .scope
                 .relations

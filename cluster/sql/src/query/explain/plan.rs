@@ -9,8 +9,8 @@ use super::{ExplainOptions, Node};
 use crate::catalog::{IndexTerm, RowKey, Table};
 use crate::expression::{Expression, quote_identifier};
 use crate::query::plan::{
-    Access, AggregateNode, Bounds, Counted, Cte, FunctionScan, FunctionSource, Join, JoinKind,
-    Plan, RowVersions, Scan, SetOperation, SetOperator, With,
+    Access, AggregateNode, Bounds, Counted, Cte, Filter, FunctionScan, FunctionSource, Join,
+    JoinKind, Plan, RowVersions, Scan, SetOperation, SetOperator, With,
 };
 use crate::query::run::NodeCounts;
 use crate::stack::with_step;
@@ -180,11 +180,7 @@ impl<'c> Explainer<'c> {
                 (Node::new("Custom Scan", Vec::new()), names.collect())
             }
             Plan::With(with) => self.with(with, outer),
-            Plan::Filter(filter) => {
-                let (mut node, names) = self.plan_node(&filter.input, outer);
-                self.filter(&mut node, Some(&filter.condition), &names, outer);
-                (node, names)
-            }
+            Plan::Filter(filter) => self.filter_node(filter, outer),
             Plan::Project(project) => {
                 let (mut node, names) = self.plan_node(&project.input, outer);
                 let scope = Scope::new(&names, outer);
@@ -271,6 +267,20 @@ impl<'c> Explainer<'c> {
         node.names.push((kind.property, name.to_owned()));
         node.names.push(("Alias", own.clone()));
         (node, own)
+    }
+
+    fn filter_node(&mut self, filter: &Filter, outer: &[Arc<str>]) -> Explained {
+        let (mut node, names) = self.plan_node(&filter.input, outer);
+        if filter.is_one_time() {
+            node = Node::new("Result", vec![node]);
+            node.add(
+                "One-Time Filter",
+                self.text(&filter.condition, Scope::new(&names, outer)),
+            );
+        } else {
+            self.filter(&mut node, Some(&filter.condition), &names, outer);
+        }
+        (node, names)
     }
 
     fn filter(

@@ -3,6 +3,7 @@
 //! Inner joins next to each other are one group of relations with conditions. [`join_order`] chooses
 //! their order. If few rows meet a table that has a fitting key or index, it is looked up for each row.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::estimate::{estimate, rows};
@@ -43,6 +44,9 @@ pub(super) fn push_join(join: Join, conditions: Vec<Expression>) -> Plan {
         let mut all = conditions;
         flatten(Plan::Join(join.into()), 0, &mut leaves, &mut all);
         return order_group(leaves, all);
+    }
+    if let Some(plan) = avoid_product(&join, &conditions) {
+        return push(plan, conditions);
     }
     let width = join.left.width();
     let is_left = |column: usize| column < width;
@@ -100,6 +104,68 @@ pub(super) fn push_join(join: Join, conditions: Vec<Expression>) -> Plan {
         }))
     };
     filter(joined, above)
+}
+
+/// Moves a `LATERAL` relation to the only side of a product that it uses, if no condition links the
+/// sides directly. Its values may link them.
+fn avoid_product(join: &Join, conditions: &[Expression]) -> Option<Plan> {
+    let (JoinKind::Inner, Some(captures), Plan::Join(product)) =
+        (join.kind, &join.captures, &join.left)
+    else {
+        return None;
+    };
+    if product.kind != JoinKind::Inner || product.captures.is_some() || product.condition.is_some()
+    {
+        return None;
+    }
+    let (middle, end) = (product.left.width(), join.left.width());
+    let is_within = |value: &Expression, columns: Range<usize>| {
+        uses_only(value, |column| columns.contains(&column))
+    };
+    let is_link = |condition: &Expression| {
+        is_within(condition, 0..end)
+            && !is_within(condition, 0..middle)
+            && !is_within(condition, middle..end)
+    };
+    let needs_both = |condition: &Expression| {
+        !is_within(condition, 0..end) && !is_within(condition, end..usize::MAX)
+    };
+    let may_link = conditions.iter().chain(&join.condition).any(needs_both);
+    if !may_link || conditions.iter().any(is_link) || join.right.clone().has_volatile() {
+        return None;
+    }
+    let pair = |left, right, captures| {
+        Plan::Join(Arc::new(Join {
+            kind: JoinKind::Inner,
+            left,
+            right,
+            captures,
+            keys: Vec::new(),
+            condition: None,
+        }))
+    };
+    let (first, second, lateral) = (
+        product.left.clone(),
+        product.right.clone(),
+        join.right.clone(),
+    );
+    let mut captures = captures.clone();
+    let plan = if captures.iter().all(|value| is_within(value, 0..middle)) {
+        let added = lateral.width();
+        let columns = (0..middle)
+            .chain(middle + added..end + added)
+            .chain(middle..middle + added);
+        pair(pair(first, lateral, Some(captures)), second, None)
+            .project(columns.map(Expression::Column).collect())
+    } else if captures.iter().all(|value| is_within(value, middle..end)) {
+        for capture in &mut captures {
+            capture.map_columns(&|column| column - middle);
+        }
+        pair(first, pair(second, lateral, Some(captures)), None)
+    } else {
+        return None;
+    };
+    Some(plan.filter(join.condition.clone()))
 }
 
 /// Collects the relations and conditions of adjacent inner joins.

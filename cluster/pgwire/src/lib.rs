@@ -69,3 +69,4 @@ pub use session::{Backend, Session};
 pub use settings::{Authentication, Limits, Settings, Tls, TlsError};
 pub use single::{ResultWriter, SingleStatement, described_length, result_too_long, run_statement};
 pub use type_info::{Oid, TypeInfo};
+pub use value::preformat;

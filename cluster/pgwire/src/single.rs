@@ -13,7 +13,7 @@ use crate::error::SqlError;
 use crate::interrupt::{Cause, Interrupt};
 use crate::session::{Column, CommandTag, Execution, Session, TransactionStatus};
 use crate::type_info::TypeInfo;
-use crate::value::decode_text;
+use crate::value::{Format, decode_text, for_format};
 
 /// Statement with its parameters.
 #[derive(Clone, Copy, Debug)]
@@ -160,7 +160,11 @@ async fn fetch_all<S: Session>(
         let fetch = session.fetch(cursor, BATCH_ROWS_MAX);
         let batch = supervise(interrupt, deadline, fetch).await?;
         for row in &batch.rows {
-            writer.write_row(row)?;
+            let row: Vec<_> = row
+                .iter()
+                .map(|datum| for_format(datum, Format::Text).clone())
+                .collect();
+            writer.write_row(&row)?;
         }
         row_count += batch.rows.len() as u64;
         if batch.is_last {

@@ -34,6 +34,8 @@ pub struct TypeInfo {
     pub element_oid: Option<Oid>,
     /// Type of the values.
     pub column_type: ColumnType,
+    /// Types of the fields or of the elements, for [`Self::preformatted`].
+    parts: Vec<Self>,
 }
 
 /// Built-in types: their OID, that of their arrays, and their size as in `pg_type.typlen`.
@@ -81,12 +83,14 @@ impl TypeInfo {
             return Some(Self {
                 oid: *oid,
                 element_oid: Some(element_oid),
+                parts: Vec::new(),
                 column_type,
             });
         }
         Some(Self {
             oid: built_in_oid(&column_type)?,
             element_oid: None,
+            parts: Vec::new(),
             column_type,
         })
     }
@@ -97,6 +101,7 @@ impl TypeInfo {
             return Some(Self {
                 oid,
                 element_oid: None,
+                parts: Vec::new(),
                 column_type,
             });
         }
@@ -109,8 +114,26 @@ impl TypeInfo {
         Some(Self {
             oid,
             element_oid: Some(element_oid),
+            parts: Vec::new(),
             column_type: ColumnType::Array(element),
         })
+    }
+
+    /// Creates a type of results whose text only the session knows, such as `regclass` or `record`. Its values come
+    /// from [`preformat`](crate::preformat). `parts` has the types of the fields of a row, or of the elements of an
+    /// array.
+    pub fn preformatted(oid: Oid, parts: Vec<Self>) -> Self {
+        Self {
+            oid,
+            element_oid: None,
+            column_type: ColumnType::Text,
+            parts,
+        }
+    }
+
+    /// Returns the types of the fields of a row.
+    pub(crate) fn fields(&self) -> &[Self] {
+        &self.parts
     }
 
     /// Creates an enum type with its OID of the catalogue.
@@ -118,6 +141,7 @@ impl TypeInfo {
         Self {
             oid,
             element_oid: None,
+            parts: Vec::new(),
             column_type: ColumnType::Enum(enum_type),
         }
     }
@@ -127,6 +151,7 @@ impl TypeInfo {
         Some(Self {
             oid,
             element_oid: Some(self.oid),
+            parts: Vec::new(),
             column_type: ColumnType::Array(ElementType::new(self.column_type.clone())?),
         })
     }
@@ -137,9 +162,10 @@ impl TypeInfo {
             (ColumnType::Array(element), Some(oid)) => Some(Self {
                 oid,
                 element_oid: None,
+                parts: Vec::new(),
                 column_type: (**element).clone(),
             }),
-            _ => None,
+            _ => self.parts.first().cloned(),
         }
     }
 
@@ -150,12 +176,15 @@ impl TypeInfo {
 
     /// Reports whether the values are unsigned integers of four bytes.
     pub(crate) fn is_identifier(&self) -> bool {
-        matches!(self.oid.0, 24 | 26 | 28 | 29 | 2205 | 2206)
+        matches!(
+            self.oid.0,
+            24 | 26 | 28 | 29 | 2202..=2206 | 4089 | 4096 | 4191
+        )
     }
 
     /// Returns the size of values in bytes, −1 if they vary.
     pub(crate) fn size(&self) -> i16 {
-        if matches!(self.column_type, ColumnType::Enum(_)) {
+        if self.is_identifier() || matches!(self.column_type, ColumnType::Enum(_)) {
             return 4;
         }
         let entry = BUILT_IN.iter().find(|(oid, ..)| *oid == self.oid);

@@ -13,7 +13,8 @@ mod numeric;
 mod reader;
 
 pub(crate) use self::decode::{decode_binary, decode_text, to_str};
-pub(crate) use self::encode::{TooLong, write_binary, write_text};
+pub use self::encode::preformat;
+pub(crate) use self::encode::{TooLong, for_format, write_binary, write_text};
 pub(crate) use self::reader::Reader;
 
 /// 1 January 2000, in days since 1970.

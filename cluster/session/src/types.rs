@@ -1,12 +1,12 @@
 //! Types of parameters and columns, as clients know them.
 
 use pyralog_pgwire::session::{Column, ColumnSource};
-use pyralog_pgwire::{Oid, TypeInfo};
+use pyralog_pgwire::{Oid, TypeInfo, preformat};
 use pyralog_sql::catalog::{Catalog, ObjectId};
 use pyralog_sql::query::ResultColumn;
 use pyralog_sql::{Environment, SqlType, TypeModifier};
 use pyralog_types::size::text_bytes;
-use pyralog_types::{ColumnType, Datum, PoolShare, SqlError, Text};
+use pyralog_types::{Datum, PoolShare, SqlError, Text};
 
 const TEXT: Oid = Oid(25);
 
@@ -26,11 +26,11 @@ pub(crate) fn find_type(oid: Oid, catalog: &Catalog) -> Option<SqlType> {
     })
 }
 
-/// Reports whether values are sent as `text`: `reg*` types, which are sent as object names, records,
-/// and arrays of them.
-fn is_sent_as_text(sql_type: &SqlType) -> bool {
+/// Reports whether the text of a value needs the session: `reg*` types, which are names of objects, records, and
+/// arrays of them or of vectors. Parameters of these types are `text`.
+fn is_preformatted(sql_type: &SqlType) -> bool {
     if let SqlType::Array(element) = sql_type {
-        return is_sent_as_text(element);
+        return is_preformatted(element) || element.element().is_some();
     }
     matches!(
         sql_type,
@@ -49,16 +49,26 @@ fn is_sent_as_text(sql_type: &SqlType) -> bool {
 }
 
 fn text_type() -> TypeInfo {
-    TypeInfo {
-        oid: TEXT,
-        element_oid: None,
-        column_type: ColumnType::Text,
-    }
+    TypeInfo::from_oid(TEXT).expect("text is built in")
+}
+
+/// Returns the type of a result as clients know it.
+fn result_type(sql_type: &SqlType, modifier: TypeModifier, catalog: &Catalog) -> TypeInfo {
+    let Some(id) = sql_type.id().filter(|_| is_preformatted(sql_type)) else {
+        return type_info(sql_type, modifier, catalog);
+    };
+    let part = |part: &SqlType| result_type(part, TypeModifier::NONE, catalog);
+    let parts = match sql_type {
+        SqlType::Array(element) => vec![part(element)],
+        SqlType::Row(fields) => fields.iter().map(|field| part(&field.field_type)).collect(),
+        _ => Vec::new(),
+    };
+    TypeInfo::preformatted(Oid(id.get()), parts)
 }
 
 /// Returns a type as clients know it.
 pub(crate) fn type_info(sql_type: &SqlType, modifier: TypeModifier, catalog: &Catalog) -> TypeInfo {
-    if is_sent_as_text(sql_type) {
+    if is_preformatted(sql_type) {
         return text_type();
     }
     let enumeration = |sql_type: &SqlType| {
@@ -96,7 +106,7 @@ pub(crate) fn convert_parameters(
             match sql_type {
                 // Trailing spaces do not count.
                 SqlType::Char => *datum = Datum::Char(text),
-                reference if is_sent_as_text(reference) => {
+                reference if is_preformatted(reference) => {
                     *datum = reference.parse(&text, environment)?;
                 }
                 _ => {}
@@ -110,7 +120,7 @@ pub(crate) fn convert_parameters(
 pub(crate) fn columns(columns: &[ResultColumn], catalog: &Catalog) -> Vec<Column> {
     let columns = columns.iter().map(|column| Column {
         name: (*column.name).to_owned(),
-        type_info: type_info(&column.sql_type, column.modifier, catalog),
+        type_info: result_type(&column.sql_type, column.modifier, catalog),
         source: column.source.and_then(|(table, position)| {
             Some(ColumnSource {
                 table: Oid(table.get()),
@@ -129,14 +139,14 @@ pub(crate) fn convert_row(
     environment: &Environment<'_>,
 ) -> Result<(), SqlError> {
     for (datum, column) in row.iter_mut().zip(columns) {
-        if is_sent_as_text(&column.sql_type) && !datum.is_null() {
+        if is_preformatted(&column.sql_type) && !datum.is_null() {
             // The texts of the fields, the buffer of the whole, and the value.
             let bytes = text_bytes(datum);
             memory.grow(bytes.saturating_mul(4))?;
             let text = column.text(datum, environment)?;
             memory.shrink(3 * bytes);
             let text = Text::new(text).expect("texts of values contain no NUL");
-            *datum = Datum::Text(text);
+            *datum = preformat(text, datum.clone());
         }
     }
     Ok(())

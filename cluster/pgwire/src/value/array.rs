@@ -9,7 +9,7 @@
 use bytes::{BufMut, BytesMut};
 use pyralog_types::{Array, Datum, Dimension};
 
-use super::encode::{TooLong, write_binary};
+use super::encode::{TooLong, write_part};
 use super::{Reader, decode_binary};
 use crate::error::SqlError;
 use crate::type_info::TypeInfo;
@@ -34,20 +34,12 @@ pub(super) fn write(
         out.put_i32(dimension.lower_bound);
     }
     for element in array.elements() {
-        if element.is_null() {
-            out.put_i32(-1);
-            continue;
-        }
-        let start = out.len();
-        out.put_u32(0);
-        write_binary(element, element_type, out, length_max)?;
-        let length = to_u32(out.len() - start - 4)?;
-        out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+        write_part(element, element_type, out, length_max)?;
     }
     Ok(())
 }
 
-fn to_u32(length: usize) -> Result<u32, TooLong> {
+pub(super) fn to_u32(length: usize) -> Result<u32, TooLong> {
     u32::try_from(length).map_err(|_| TooLong)
 }
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Write as _};
 use bytes::{BufMut, BytesMut};
 use pyralog_types::{Datum, Text, TimeZone};
 
-use super::{EPOCH_DAY, EPOCH_MICROS, array, numeric};
+use super::{EPOCH_DAY, EPOCH_MICROS, Format, array, numeric};
 use crate::type_info::TypeInfo;
 
 /// Error for a message that would be longer than its limit.
@@ -34,6 +34,20 @@ impl fmt::Write for Bounded<'_> {
     }
 }
 
+/// Returns a value of a [preformatted](TypeInfo::preformatted) type: its text, and the value for the binary format.
+pub fn preformat(text: Text, value: Datum) -> Datum {
+    Datum::Record([Datum::Text(text), value].into())
+}
+
+/// Returns the part of a preformatted value that a format needs, and other values as they are.
+pub(crate) fn for_format(datum: &Datum, format: Format) -> &Datum {
+    match (datum, format) {
+        (Datum::Record(parts), Format::Text) => &parts[0],
+        (Datum::Record(parts), Format::Binary) => &parts[1],
+        _ => datum,
+    }
+}
+
 /// Writes the text format of a value that is not NULL, with times in `zone`. `out` gets at most
 /// `length_max` bytes long.
 pub(crate) fn write_text(
@@ -44,7 +58,7 @@ pub(crate) fn write_text(
     length_max: usize,
 ) -> Result<(), TooLong> {
     let mut out = Bounded { out, length_max };
-    match datum {
+    match for_format(datum, Format::Text) {
         Datum::Text(text) | Datum::Char(text) => out.extend(text.as_bytes()),
         Datum::Array(array) if type_info.is_vector() => {
             for (index, element) in array.elements().iter().enumerate() {
@@ -69,6 +83,37 @@ pub(crate) fn write_text(
 /// Writes the binary format of a value that is not NULL. `out` gets at most `length_max` bytes
 /// long, apart from a number.
 pub(crate) fn write_binary(
+    datum: &Datum,
+    type_info: &TypeInfo,
+    out: &mut BytesMut,
+    length_max: usize,
+) -> Result<(), TooLong> {
+    write_plain(
+        for_format(datum, Format::Binary),
+        type_info,
+        out,
+        length_max,
+    )
+}
+
+/// Writes an element or field: its length, which is −1 for NULL, and its binary format.
+pub(super) fn write_part(
+    datum: &Datum,
+    type_info: &TypeInfo,
+    out: &mut BytesMut,
+    length_max: usize,
+) -> Result<(), TooLong> {
+    let start = out.len();
+    out.put_i32(-1);
+    if !datum.is_null() {
+        write_plain(datum, type_info, out, length_max)?;
+        let length = array::to_u32(out.len() - start - 4)?;
+        out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+    }
+    Ok(())
+}
+
+fn write_plain(
     datum: &Datum,
     type_info: &TypeInfo,
     out: &mut BytesMut,
@@ -116,9 +161,12 @@ pub(crate) fn write_binary(
             write!(out, "{value}").map_err(|fmt::Error| TooLong)?;
         }
         Datum::Array(value) => array::write(value, type_info, out, length_max)?,
-        // Rows have no binary format here; sessions describe them as text.
-        Datum::Record(_) => {
-            return write_text(datum, type_info, &TimeZone::UTC, out, length_max);
+        Datum::Record(values) => {
+            out.put_u32(array::to_u32(values.len())?);
+            for (value, field) in values.iter().zip(type_info.fields()) {
+                out.put_u32(field.oid.0);
+                write_part(value, field, out, length_max)?;
+            }
         }
     }
     if out.len() > length_max {

@@ -95,7 +95,7 @@ def parse(signature):
     if kind == "operator":
         return "{} " * rest.count(",") + name + " {}", rest.split(",")
     name, arguments = re.match(r"\w+ (\w+)\((.*?)\)", signature).groups()
-    arguments = re.sub(r"variadic _?(\w+)", r"\1,\1", arguments)
+    arguments = re.sub(r"variadic (?:\w+ )?_?(\w+)", r"\1,\1", arguments)
     types = [argument.split(" = ")[0].split()[-1] for argument in arguments.split(",") if argument]
     slots = times(len(types), "{}")
     if kind == "function":

@@ -166,6 +166,18 @@ impl SqlType {
         }
     }
 
+    /// Returns the number of fields, with those of nested rows.
+    pub(crate) fn nested_field_count(&self) -> usize {
+        match self {
+            Self::Array(element) => element.nested_field_count(),
+            Self::Row(fields) => fields
+                .iter()
+                .map(|field| 1 + field.field_type.nested_field_count())
+                .sum(),
+            _ => 0,
+        }
+    }
+
     /// Reports whether the other type is `record` or `record[]`, and this is the same with known fields.
     pub(crate) fn refines(&self, other: &Self) -> bool {
         match (self, other) {

@@ -86,7 +86,7 @@ select p.oid, proname, prokind, proisstrict,
     case prosrc when 'timestamptz_age' then 's' else provolatile end as provolatile,
     (select coalesce(string_agg(
             case when i = cardinality(proargtypes) and provariadic <> 0 then 'variadic ' else '' end
-            || case when pronargdefaults > 0 then proargnames[i] || ' ' else '' end
+            || coalesce(nullif(proargnames[i], '') || ' ', '')
             || pg_temp.type(proargtypes[i - 1])
             || case when i > cardinality(proargtypes) - pronargdefaults then ' = ' ||
                 (string_to_array(pg_get_expr(proargdefaults, 0), ', '))
@@ -110,7 +110,7 @@ select line from (
         || case when proisstrict or prokind <> 'f' then '' else ' nullable' end as line
     from signature where proname in (select name from wanted)
     union all
-    select 'operator ' || oprname || ' ' || replace(arguments, 'variadic ', '') || ' ' || result || ' ' || provolatile::text
+    select 'operator ' || oprname || ' ' || regexp_replace(arguments, '\w+ ', '', 'g') || ' ' || result || ' ' || provolatile::text
         || case when proisstrict then '' else ' nullable' end
     from pg_operator join signature on signature.oid = oprcode
     where oprname !~ '^(~<|~>|[*]|@@)' or oprname = '*'

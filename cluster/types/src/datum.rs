@@ -14,7 +14,7 @@ use crate::integer::is_space;
 use crate::jsonb::Jsonb;
 use crate::numeric::Numeric;
 use crate::uuid::Uuid;
-use crate::{SqlError, SqlState};
+use crate::{ColumnType, SqlError, SqlState};
 
 /// Value of a column or expression: 24 bytes, and a clone copies no content.
 ///
@@ -77,6 +77,35 @@ impl Datum {
         matches!(self, Self::Null)
     }
 
+    /// Reports whether the value is NULL or has the type of a column, whatever its modifier.
+    pub fn has_type(&self, column_type: &ColumnType) -> bool {
+        match (self, column_type) {
+            (Self::Array(array), ColumnType::Array(element)) => {
+                array.elements().iter().all(|value| value.has_type(element))
+            }
+            (Self::Null, _)
+            | (Self::Text(_), ColumnType::Text | ColumnType::Varchar(_))
+            | (Self::Bool(_), ColumnType::Bool)
+            | (Self::Int2(_), ColumnType::Int2)
+            | (Self::Int4(_), ColumnType::Int4)
+            | (Self::Int8(_), ColumnType::Int8)
+            | (Self::Float4(_), ColumnType::Float4)
+            | (Self::Float8(_), ColumnType::Float8)
+            | (Self::Numeric(_), ColumnType::Numeric(_))
+            | (Self::Char(_), ColumnType::Char(_))
+            | (Self::Bytea(_), ColumnType::Bytea)
+            | (Self::Date(_), ColumnType::Date)
+            | (Self::Time(_), ColumnType::Time(_))
+            | (Self::Timestamp(_), ColumnType::Timestamp(_))
+            | (Self::Timestamptz(_), ColumnType::Timestamptz(_))
+            | (Self::Interval(_), ColumnType::Interval(_))
+            | (Self::Uuid(_), ColumnType::Uuid)
+            | (Self::Enum(_), ColumnType::Enum(_))
+            | (Self::Jsonb(_), ColumnType::Jsonb) => true,
+            _ => false,
+        }
+    }
+
     /// Compares two values. Different types, also of elements or fields, are an internal error: the binder
     /// converts operands.
     pub fn try_cmp(&self, other: &Self) -> Result<Ordering, SqlError> {
@@ -89,12 +118,9 @@ impl Datum {
         match (self, other) {
             (Self::Null, _) | (_, Self::Null) => Ok(()),
             (Self::Array(one), Self::Array(two)) => {
-                match [one, two]
-                    .map(|array| array.elements().iter().find(|element| !element.is_null()))
-                {
-                    [Some(one), Some(two)] => one.check_comparable(two),
-                    _ => Ok(()),
-                }
+                let mut pairs = one.elements().iter().zip(two.elements());
+                let pair = pairs.find(|(one, two)| !one.is_null() && !two.is_null());
+                pair.map_or(Ok(()), |(one, two)| one.check_comparable(two))
             }
             (Self::Record(one), Self::Record(two)) if one.len() == two.len() => one
                 .iter()

@@ -11,6 +11,7 @@ mod engines;
 mod erasure;
 mod errors;
 mod explain;
+mod expressions;
 mod external;
 mod history;
 mod hostile;

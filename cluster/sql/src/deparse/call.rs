@@ -202,6 +202,16 @@ impl Analyzer<'_> {
             within_group = keys.map(|(value, key)| order_key(value, key)).collect();
         } else {
             order = self.order(&call.order)?;
+            // A key that is an argument has its conversion.
+            for (key, syntax) in order.iter_mut().zip(&call.order) {
+                if let Some(index) = call
+                    .arguments
+                    .iter()
+                    .position(|argument| argument.value == syntax.expr)
+                {
+                    key.value = arguments[index].clone();
+                }
+            }
         }
         if call.is_star {
             arguments.push(Node::Name("*".to_owned()));

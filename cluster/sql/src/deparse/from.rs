@@ -279,7 +279,7 @@ impl Analyzer<'_> {
             schema: None,
             name: name.clone(),
         };
-        let is_visible = !self.is_cte(&plain)
+        let is_visible = !self.namespace.cte_names.contains(&name)
             && catalog.find_relation_id(&plain, self.printed_path()) == Some(id);
         match catalog.schema(schema).filter(|_| !is_visible) {
             Some(schema) => format!("{}.{}", quoted(&schema.name), quoted(name)),

@@ -17,6 +17,8 @@ pub(super) struct Namespace<'n> {
     levels: Vec<Visible<'n>>,
     /// Visible `WITH` queries.
     pub(super) ctes: Vec<&'n Name>,
+    /// All `WITH` queries, visible or not. A table of the same name is printed with its schema.
+    pub(super) cte_names: Vec<&'n Name>,
 }
 
 /// Visible part of a `FROM`.

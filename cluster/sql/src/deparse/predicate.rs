@@ -5,10 +5,10 @@ use pyralog_parser::ast::{CaseBranch, Expr, ExprKind, Literal, Query, ValueTest}
 use pyralog_types::{Datum, SqlError};
 
 use super::analyze::{Analyzed, Analyzer, Typed};
-use super::node::{Node, SubqueryKind};
+use super::node::{Node, Part, SubqueryKind};
 use crate::expression::bind::row_fields;
 use crate::expression::{list_element_type, resolve_operator};
-use crate::sql_type::SqlType;
+use crate::sql_type::{SqlType, TypeModifier};
 
 /// Joins conditions in pairs, from the left; `false` if there are none.
 fn chain(word: &'static str, conditions: Vec<Node>) -> Result<Node, SqlError> {
@@ -245,7 +245,11 @@ impl Analyzer<'_> {
         {
             // Without a cast, the operator would apply to the rows of the subquery.
             let subquery = Typed::new(array, SqlType::Unknown);
-            array = self.coerce(subquery, &array_type)?;
+            array = Node::Syntax(vec![Part::Argument(self.convert(
+                subquery,
+                &array_type,
+                Some(TypeModifier::NONE),
+            )?)]);
         }
         let operator = format!("{symbol} {}", if is_all { "ALL" } else { "ANY" });
         Ok(Typed::bool(Node::Quantified(

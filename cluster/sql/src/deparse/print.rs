@@ -241,7 +241,10 @@ impl Printer {
                     }
                     SubqueryKind::Compared(left, operator) => {
                         self.push("(");
-                        self.enclosed(left.len() > 1, |printer| printer.list(left));
+                        match left.as_slice() {
+                            [left] => self.operand(left, true, node, true),
+                            fields => self.enclosed(true, |printer| printer.list(fields)),
+                        }
                         self.push(&format!(" {operator} ("));
                         closing = "))";
                     }

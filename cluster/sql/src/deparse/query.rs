@@ -105,6 +105,9 @@ impl Analyzer<'_> {
         namespace
             .ctes
             .extend(visible.ctes.iter().map(|cte| &cte.name));
+        namespace
+            .cte_names
+            .extend(with.ctes.iter().map(|cte| &cte.name));
         let mut query = None;
         self.context.bind_with(&visible, &mut |context| {
             query = Some(analyze(Analyzer {

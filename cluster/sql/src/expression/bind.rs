@@ -279,7 +279,10 @@ impl ExpressionBinder<'_> {
     pub(crate) fn bind(&mut self, expr: &Expr) -> Result<TypedExpression, SqlError> {
         let binder = self.binder;
         let bound = binder.nested(|| self.derive_collation(|this| this.bind_inner(expr)));
-        bound.map_err(|error| error.find_in(expr).at(expr.position))
+        let bound = bound.map_err(|error| error.find_in(expr).at(expr.position))?;
+        // Rows of rows double their fields with each subquery.
+        binder.count(bound.sql_type.nested_field_count())?;
+        Ok(bound)
     }
 
     /// Binds the condition of the clause.

@@ -184,7 +184,7 @@ pub(crate) fn parse_text(
         SqlType::Name => Datum::Text(parse_plain(&text[..text.floor_char_boundary(63)])?),
         SqlType::CharByte => char_datum(char_byte(text)),
         SqlType::Json => {
-            text.parse::<Jsonb>()?;
+            Jsonb::check_syntax(text)?;
             Datum::Text(parse_plain(text)?)
         }
         SqlType::Oid | SqlType::Xid => parse_oid(text)?,

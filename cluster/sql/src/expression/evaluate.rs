@@ -370,6 +370,9 @@ impl Evaluator<'_> {
                 && operators.iter().all(is_equality)
                 && let Some(result) = rows.search(left)
             {
+                for (value, first) in left.iter().zip(rows.rows().iter().flatten()) {
+                    value.check_comparable(first)?;
+                }
                 return Ok(result);
             }
             self.charge(rows.rows().len())?;

@@ -106,7 +106,7 @@ pub(crate) enum Routine {
 /// Argument of a signature.
 #[derive(Clone, Debug)]
 pub(crate) struct Argument {
-    /// Name, for functions with defaults.
+    /// Name; empty if there is none.
     pub(crate) name: &'static str,
     pub(crate) sql_type: SqlType,
     /// Text of the default.

@@ -10,6 +10,7 @@ mod cte;
 mod function;
 mod history;
 mod join;
+mod key_types;
 mod lock;
 mod past;
 mod ranges;

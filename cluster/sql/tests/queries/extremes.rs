@@ -65,7 +65,7 @@ fn call(signature: &str) -> (String, Vec<&str>) {
         .split_terminator(',')
         .flat_map(|argument| match argument {
             "variadic any" => vec!["any"; 2],
-            "variadic _text" => vec!["text"; 2],
+            "variadic path_elems _text" => vec!["text"; 2],
             _ => vec![
                 argument
                     .split(" = ")

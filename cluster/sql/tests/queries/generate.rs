@@ -248,11 +248,14 @@ fn functions() -> BTreeMap<String, Vec<Function>> {
             _ => continue,
         };
         let is_excluded = EXCLUDED.iter().any(|excluded| name.starts_with(excluded));
-        let has_special = arguments.contains(['=', ' ']) || result.contains("setof");
+        let has_special =
+            arguments.contains('=') || arguments.contains("variadic") || result.contains("setof");
         if is_excluded || has_special {
             continue;
         }
-        let arguments = arguments.split(',').filter(|argument| !argument.is_empty());
+        let arguments = arguments
+            .split(',')
+            .filter_map(|argument| argument.split_whitespace().last());
         functions
             .entry(result.to_owned())
             .or_default()

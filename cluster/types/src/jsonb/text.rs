@@ -11,7 +11,38 @@ impl FromStr for Jsonb {
     type Err = InputError;
 
     fn from_str(text: &str) -> Result<Self, InputError> {
-        let mut parser = Parser { text, rest: text };
+        Self::read(text, Decoding::All)
+    }
+}
+
+/// Scalars that the parser decodes. It checks only the syntax of the others.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Decoding {
+    Nothing,
+    Strings,
+    All,
+}
+
+impl Jsonb {
+    /// Checks a value of the type `json`, which allows any number and any escape `\uXXXX`.
+    pub fn check_syntax(text: &str) -> Result<(), InputError> {
+        Self::read(text, Decoding::Nothing).map(drop)
+    }
+
+    /// Checks that all strings in a value of the type `json` can be text.
+    pub fn check_strings(text: &str) -> Result<(), InputError> {
+        if text.contains("\\u") {
+            Self::read(text, Decoding::Strings)?;
+        }
+        Ok(())
+    }
+
+    fn read(text: &str, decoding: Decoding) -> Result<Self, InputError> {
+        let mut parser = Parser {
+            text,
+            rest: text,
+            decoding,
+        };
         let value = parser.value(0)?;
         if parser.next().is_some() {
             return Err(parser.syntax());
@@ -23,6 +54,7 @@ impl FromStr for Jsonb {
 struct Parser<'text> {
     text: &'text str,
     rest: &'text str,
+    decoding: Decoding,
 }
 
 impl<'text> Parser<'text> {
@@ -125,6 +157,9 @@ impl<'text> Parser<'text> {
         if !is_json_number(token) {
             return Err(self.syntax());
         }
+        if self.decoding != Decoding::All {
+            return Ok(Jsonb::Null);
+        }
         let number = token.parse()?;
         let number = JsonbNumber::new(number).ok_or_else(|| self.syntax())?;
         Ok(Jsonb::Number(number))
@@ -136,6 +171,14 @@ impl<'text> Parser<'text> {
         loop {
             match characters.next() {
                 Some('"') => break,
+                Some('\\')
+                    if self.decoding == Decoding::Nothing
+                        && characters.as_str().starts_with('u') =>
+                {
+                    let (_, rest) =
+                        parse_code_unit(&characters.as_str()[1..]).ok_or_else(|| self.syntax())?;
+                    characters = rest.chars();
+                }
                 Some('\\') => {
                     let (character, rest) =
                         parse_escape(characters.as_str()).ok_or_else(|| self.syntax())?;

@@ -27,6 +27,14 @@ impl ExpressionBinder<'_> {
             return self.bind(expr);
         }
         let (sql_type, modifier) = self.find_type(name)?;
+        if matches!(
+            (&expr.kind, &sql_type),
+            (ExprKind::Array(_), SqlType::Int2Vector | SqlType::OidVector)
+        ) {
+            return Err(SqlError::unsupported(format!(
+                "a cast of an array to {sql_type}"
+            )));
+        }
         if sql_type.is_polymorphic() || sql_type == SqlType::Any {
             return Err(SqlError::unsupported(format!("a cast to {sql_type}")));
         }

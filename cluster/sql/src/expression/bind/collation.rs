@@ -1,13 +1,12 @@
 //! `COLLATE`.
 //!
-//! All collations sort by bytes. They differ in their letters: the default one knows those of Unicode, and the
-//! others only those of ASCII. An explicit collation passes from operands to results that are text.
+//! All collations are the locale `C`, so they change no result. An explicit one passes from operands to results
+//! that are text, and must not meet another one.
 
 use pyralog_parser::ast::Expr;
 use pyralog_types::{Name, ObjectName, SqlError, SqlState};
 
 use super::ExpressionBinder;
-use super::literal::text_constant;
 use crate::expression::TypedExpression;
 use crate::sql_type::SqlType;
 
@@ -85,33 +84,5 @@ impl ExpressionBinder<'_> {
         let bound = self.bind(expr);
         self.collected.collations.0.pop();
         bound
-    }
-
-    /// Returns the explicit collation of the operands, if it has only the letters of ASCII.
-    fn ascii_collation(&self) -> Option<&Name> {
-        let collation = self.collected.collations.0.last()?.as_ref();
-        collation.filter(|name| &***name != "default")
-    }
-
-    /// Refuses a function or operator that would fold the case of other letters than the collation has.
-    pub(super) fn check_case_folding(&self, function: &str) -> Result<(), SqlError> {
-        match (self.ascii_collation(), function) {
-            (Some(collation), "initcap" | "~~*" | "!~~*" | "~*" | "!~*") => Err(
-                SqlError::unsupported(format!("{function} with collation \"{collation}\"")),
-            ),
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns the arguments with which `translate` replaces `lower` or `upper` in the explicit collation.
-    pub(super) fn case_translation(&self, function: &str) -> Option<[TypedExpression; 2]> {
-        const LOWER: &str = "abcdefghijklmnopqrstuvwxyz";
-        const UPPER: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-        self.ascii_collation()?;
-        match function {
-            "lower" => Some([UPPER, LOWER].map(text_constant)),
-            "upper" => Some([LOWER, UPPER].map(text_constant)),
-            _ => None,
-        }
     }
 }

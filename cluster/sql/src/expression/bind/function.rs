@@ -193,12 +193,7 @@ impl ExpressionBinder<'_> {
             // A literal stays without a type.
             return Ok(call(function, arguments, result));
         }
-        let mut arguments = self.convert_arguments(resolved, arguments)?;
-        self.check_case_folding(function.name)?;
-        if let Some(letters) = self.case_translation(function.name) {
-            arguments.extend(letters);
-            return self.call_named("translate", arguments);
-        }
+        let arguments = self.convert_arguments(resolved, arguments)?;
         let is_spread = has_variadic && resolved.signature.is_variadic;
         if is_spread
             && arguments

@@ -99,7 +99,6 @@ impl ExpressionBinder<'_> {
         let Routine::Scalar(function) = resolved.signature.routine else {
             return Err(SqlError::unsupported("this operator"));
         };
-        self.check_case_folding(symbol)?;
         let mut targets = resolved.arguments.clone();
         let comparison = Comparison::find(symbol);
         if comparison.is_some() {
@@ -107,6 +106,14 @@ impl ExpressionBinder<'_> {
             targets = comparable_types(&targets);
         }
         let operands = operands.into_iter().zip(&targets).map(|(operand, target)| {
+            if (&operand.sql_type, target) == (&SqlType::Int4, &SqlType::Xid) {
+                // There is an operator but no cast. Like `oid`, `xid` is an unsigned number.
+                let mut number = self
+                    .cast(operand, &SqlType::Oid, TypeModifier::NONE)?
+                    .expression;
+                crate::expression::simplify(&mut number)?;
+                return Ok(TypedExpression::new(number, SqlType::Xid));
+            }
             let converted = self.convert(operand, target, CastContext::Explicit)?;
             converted.ok_or_else(|| SqlError::unsupported("this operand"))
         });

@@ -220,6 +220,7 @@ impl Pairs {
 
 /// Combines the value so far with the next one.
 fn combine(name: &str, found: &Datum, next: &Datum, types: &CallTypes) -> Result<Datum, SqlError> {
+    found.check_comparable(next)?;
     Ok(match name {
         "max" | "min" if matches!(found, Datum::Char(_)) && found == next => found.clone(),
         // Of other equal values, such as 1.0 and 1.00, the last one stays.

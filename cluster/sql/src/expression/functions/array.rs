@@ -1,5 +1,6 @@
 //! Arrays, rows and enums: constructors, subscripts and functions.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use pyralog_types::size::datum_bytes;
@@ -56,17 +57,20 @@ pub(super) const FUNCTIONS: Functions = &[
             count => int4(count),
         }
     }),
-    ("array_position", |_, arguments| {
+    ("array_position", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         let found = positions(arguments)?.into_iter().next();
         Ok(found.unwrap_or(Datum::Null))
     }),
-    ("array_positions", |_, arguments| {
+    ("array_positions", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         if arguments[0].is_null() {
             return Ok(Datum::Null);
         }
         build(positions(arguments)?)
     }),
-    ("array_remove", |_, arguments| {
+    ("array_remove", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         if arguments[0].is_null() {
             return Ok(Datum::Null);
         }
@@ -79,9 +83,21 @@ pub(super) const FUNCTIONS: Functions = &[
             .elements()
             .iter()
             .filter(|element| **element != arguments[1]);
-        build(kept.cloned().collect())
+        let kept: Vec<_> = kept.cloned().collect();
+        let length = u32::try_from(kept.len()).unwrap_or(u32::MAX);
+        let dimensions = source.dimensions().iter().filter(|_| length > 0);
+        from_parts(
+            dimensions
+                .map(|&dimension| Dimension {
+                    length,
+                    ..dimension
+                })
+                .collect(),
+            kept,
+        )
     }),
-    ("array_replace", |_, arguments| {
+    ("array_replace", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         if arguments[0].is_null() {
             return Ok(Datum::Null);
         }
@@ -116,19 +132,24 @@ pub(super) const FUNCTIONS: Functions = &[
             dimensions.clear();
         } else if let Some(first) = dimensions.first_mut() {
             first.length = kept;
-            first.lower_bound = 1;
+        }
+        for dimension in &mut dimensions {
+            dimension.lower_bound = 1;
         }
         let elements = source.elements()[..size * to_usize(kept.into())].to_vec();
         from_parts(dimensions, elements)
     }),
     ("&&", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         let (one, two) = (array(&arguments[0])?, array(&arguments[1])?);
         has_element(invocation, two, one, true).map(Datum::Bool)
     }),
     ("@>", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         contains(invocation, &arguments[0], &arguments[1])
     }),
     ("<@", |invocation, arguments| {
+        check_search(invocation, arguments)?;
         contains(invocation, &arguments[1], &arguments[0])
     }),
     ("enum_first", |invocation, _| {
@@ -266,10 +287,7 @@ pub(crate) const SUBSCRIPT: Function = internal("subscript", true, |_, arguments
 });
 
 /// `array[low:high]…`; a missing bound is that of the array.
-pub(crate) const SLICE: Function = internal("slice", false, |_, arguments| {
-    if arguments[0].is_null() {
-        return Ok(Datum::Null);
-    }
+pub(crate) const SLICE: Function = internal("slice", true, |_, arguments| {
     let source = array(&arguments[0])?;
     let dimensions = source.dimensions();
     let mut ranges = Vec::new();
@@ -278,13 +296,10 @@ pub(crate) const SLICE: Function = internal("slice", false, |_, arguments| {
         let upper = lower + i64::from(dimension.length) - 1;
         // A subscript that is not written is an empty record.
         let bound = |datum: &Datum, missing: i64| match datum {
-            Datum::Record(_) => Ok(Some(missing)),
-            Datum::Null => Ok(None),
-            bound => integer(bound).map(Some),
+            Datum::Record(_) => Ok(missing),
+            bound => integer(bound),
         };
-        let (Some(low), Some(high)) = (bound(&bounds[0], lower)?, bound(&bounds[1], upper)?) else {
-            return Ok(Datum::Null);
-        };
+        let (low, high) = (bound(&bounds[0], lower)?, bound(&bounds[1], upper)?);
         ranges.push((low.max(lower) - lower, high.min(upper) - lower + 1));
     }
     let is_empty =
@@ -306,14 +321,22 @@ pub(crate) const SLICE: Function = internal("slice", false, |_, arguments| {
 
 /// `GREATEST` and `LEAST`
 pub(crate) const GREATEST: Function = internal("greatest", false, |_, arguments| {
-    let values = arguments.iter().filter(|datum| !datum.is_null());
-    // Of equal values, the first one counts.
-    Ok(values.rev().max().cloned().unwrap_or(Datum::Null))
+    extremum(arguments, Ordering::Greater)
 });
 pub(crate) const LEAST: Function = internal("least", false, |_, arguments| {
-    let values = arguments.iter().filter(|datum| !datum.is_null());
-    Ok(values.min().cloned().unwrap_or(Datum::Null))
+    extremum(arguments, Ordering::Less)
 });
+
+/// Returns the first of the greatest or least values that are not NULL.
+fn extremum(values: &[Datum], wanted: Ordering) -> Outcome {
+    let mut found = &Datum::Null;
+    for value in values.iter().filter(|value| !value.is_null()) {
+        if found.is_null() || value.try_cmp(found)? == wanted {
+            found = value;
+        }
+    }
+    Ok(found.clone())
+}
 
 /// `IS DISTINCT FROM`
 pub(crate) const DISTINCT: Function = internal("distinct", false, |invocation, arguments| {
@@ -345,6 +368,30 @@ pub(super) fn array(datum: &Datum) -> Result<&Array, SqlError> {
     match datum {
         Datum::Array(array) => Ok(array),
         other => Err(unexpected(other)),
+    }
+}
+
+/// Returns the elements of an array that must have at most one dimension.
+pub(super) fn flat_elements(datum: &Datum) -> Result<&[Datum], SqlError> {
+    let source = array(datum)?;
+    if source.dimensions().len() > 1 {
+        let message = "wrong number of array subscripts";
+        return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT, message));
+    }
+    Ok(source.elements())
+}
+
+/// Checks that the elements of an array can be compared with a value, or with those of another array.
+fn check_search(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<(), SqlError> {
+    invocation.types.arguments[0].check_equality()?;
+    match &arguments[..2] {
+        [Datum::Array(array), value]
+            if invocation.types.arguments[0] != invocation.types.arguments[1] =>
+        {
+            let first = array.elements().iter().find(|element| !element.is_null());
+            first.map_or(Ok(()), |first| first.check_comparable(value))
+        }
+        _ => arguments[0].check_comparable(&arguments[1]),
     }
 }
 
@@ -439,12 +486,6 @@ pub(super) fn concatenate(one: &Datum, two: &Datum) -> Outcome {
         return Ok(Datum::Array(Arc::new(two.clone())));
     }
     let (first, second) = (one.dimensions(), two.dimensions());
-    let lengths = |dimensions: &[Dimension]| -> Vec<u32> {
-        dimensions
-            .iter()
-            .map(|dimension| dimension.length)
-            .collect()
-    };
     let mismatch = || {
         SqlError::new(
             SqlState::ARRAY_SUBSCRIPT,
@@ -452,16 +493,11 @@ pub(super) fn concatenate(one: &Datum, two: &Datum) -> Outcome {
         )
     };
     let (mut dimensions, added, inner, other) = if first.len() == second.len() {
-        (
-            first.to_vec(),
-            second[0].length,
-            lengths(&first[1..]),
-            lengths(&second[1..]),
-        )
+        (first.to_vec(), second[0].length, &first[1..], &second[1..])
     } else if first.len() == second.len() + 1 {
-        (first.to_vec(), 1, lengths(&first[1..]), lengths(second))
+        (first.to_vec(), 1, &first[1..], second)
     } else if first.len() + 1 == second.len() {
-        (second.to_vec(), 1, lengths(first), lengths(&second[1..]))
+        (second.to_vec(), 1, first, &second[1..])
     } else {
         return Err(mismatch());
     };
@@ -506,12 +542,7 @@ fn fill(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         return Err(null("dimension array or low bound array cannot be null"));
     }
     let numbers = |datum: &Datum| -> Result<Vec<i64>, SqlError> {
-        let source = array(datum)?;
-        if source.dimensions().len() > 1 {
-            let message = "wrong number of array subscripts";
-            return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT, message));
-        }
-        let elements = source.elements().iter();
+        let elements = flat_elements(datum)?.iter();
         let numbers = elements.map(|element| match element {
             Datum::Null => Err(null("dimension values cannot be null")),
             element => integer(element),

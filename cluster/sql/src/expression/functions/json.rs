@@ -60,12 +60,13 @@ pub(super) const FUNCTIONS: Functions = &[
     ("json_array_length", array_length),
     ("jsonb_array_length", array_length),
     ("json_typeof", |_, arguments| {
-        text_datum(kind(&text(&arguments[0])?.parse::<Jsonb>()?))
+        text_datum(source::kind(text(&arguments[0])?))
     }),
     ("jsonb_typeof", |_, arguments| {
         text_datum(kind(jsonb(&arguments[0])?))
     }),
     ("json_strip_nulls", |invocation, arguments| {
+        Jsonb::check_strings(text(&arguments[0])?)?;
         text_datum(source::strip_nulls(
             text(&arguments[0])?,
             invocation.evaluator,
@@ -186,6 +187,7 @@ fn get(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         index => (None, Some(integer(index)?)),
     };
     if let Datum::Text(source) = &arguments[0] {
+        Jsonb::check_strings(source)?;
         let found = source::find(source, key, index);
         let found = found.and_then(|found| {
             if is_text {
@@ -226,12 +228,13 @@ fn get_path(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         arguments[1..].iter().map(text).collect::<Result<_, _>>()?
     };
     if let Datum::Text(source) = &arguments[0] {
+        Jsonb::check_strings(source)?;
         let mut found = Some(source.trim_matches([' ', '\t', '\n', '\r']));
         for key in keys {
             invocation
                 .evaluator
                 .charge(found.map_or(0, str::len) / BYTES_PER_UNIT)?;
-            let index = key.trim().parse().ok();
+            let index = key.trim_start().parse().ok();
             found = found.and_then(|found| source::find(found, Some(key), index));
         }
         let found = found.and_then(|found| {
@@ -246,7 +249,7 @@ fn get_path(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let mut found = Some(jsonb(&arguments[0])?);
     for key in keys {
         found = found.and_then(|found| match found {
-            Jsonb::Array(_) => find_index(found, key.trim().parse().ok()?),
+            Jsonb::Array(_) => find_index(found, key.trim_start().parse().ok()?),
             found => find_key(found, key),
         });
     }
@@ -263,7 +266,7 @@ pub(super) fn subscript(value: &Jsonb, subscripts: &[Datum]) -> Datum {
     for subscript in subscripts {
         found = found.and_then(|found| match subscript {
             Datum::Text(key) => match found {
-                Jsonb::Array(_) => find_index(found, key.trim().parse().ok()?),
+                Jsonb::Array(_) => find_index(found, key.trim_start().parse().ok()?),
                 found => find_key(found, key),
             },
             index => {
@@ -453,6 +456,9 @@ pub(super) fn elements(name: &str, value: &Datum) -> Result<Vec<Datum>, SqlError
     let is_text = name.ends_with("_text");
     let plural = |what: &str| SqlError::parameter(format!("cannot call {name} on {what}"));
     if let Datum::Text(source) = value {
+        if name != "json_array_elements" {
+            Jsonb::check_strings(source)?;
+        }
         let item = |item: &str| {
             let item = if is_text {
                 source::to_text(item)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use pyralog_types::size::row_bytes;
 use pyralog_types::{Datum, SqlError};
 
+use super::key_types::KeyTypes;
 use super::sort::{compare_keys, key_values, sort_by};
 use super::{Cursor, Outer, Row, open};
 use crate::expression::{Aggregate, AggregateState, Evaluator};
@@ -70,9 +71,10 @@ impl Accumulator {
         let state = match self {
             Self::Plain(state) => state,
             Self::Buffered(mut rows) => {
-                if aggregate.is_distinct && aggregate.order.is_empty() {
+                if aggregate.is_distinct {
                     sort_by(&mut rows, &|(_, arguments)| arguments, &Ord::cmp, evaluator)?;
-                } else {
+                }
+                if !aggregate.order.is_empty() {
                     let compare =
                         |one: &[Datum], two: &[Datum]| compare_keys(&aggregate.order, one, two);
                     sort_by(&mut rows, &|(keys, _)| keys, &compare, evaluator)?;
@@ -131,6 +133,7 @@ impl AggregateCursor {
                 .collect::<Vec<_>>()
         };
         let mut groups = BTreeMap::new();
+        let mut types = KeyTypes::default();
         for (number, set) in node.sets.iter().enumerate() {
             if set.is_empty() {
                 // There is always one group of all rows.
@@ -144,6 +147,7 @@ impl AggregateCursor {
             run.charge_row(environment)?;
             let keys = node.keys.iter().map(|key| evaluator.evaluate(key, &row));
             let mut keys = keys.collect::<Result<Row, _>>()?;
+            types.check(&keys)?;
             for (number, set) in node.sets.iter().enumerate() {
                 let key = if node.sets.len() == 1 && set.len() == node.keys.len() {
                     std::mem::take(&mut keys)

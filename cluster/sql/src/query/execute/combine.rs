@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use pyralog_types::SqlError;
 
+use super::key_types::KeyTypes;
 use super::{Cursor, Outer, Row, open};
 use crate::query::budget::Reservation;
 use crate::query::plan::{SetOperation, SetOperator};
@@ -22,6 +23,7 @@ pub(super) struct CombineCursor {
     counts: Option<BTreeMap<Row, usize>>,
     /// Rows that were returned, if duplicates are dropped.
     seen: BTreeSet<Row>,
+    types: KeyTypes,
     memory: Option<Reservation>,
 }
 
@@ -55,6 +57,7 @@ impl CombineCursor {
             operation: Arc::clone(operation),
             counts: None,
             seen: BTreeSet::new(),
+            types: KeyTypes::default(),
             memory: None,
         }
     }
@@ -91,6 +94,7 @@ impl Cursor for CombineCursor {
             while let Some(row) = right.next(environment, run)? {
                 run.charge_row(environment)?;
                 self.reserve(&row, run)?;
+                self.types.check(&row)?;
                 *counts.entry(row).or_default() += 1;
             }
             self.counts = Some(counts);
@@ -101,6 +105,7 @@ impl Cursor for CombineCursor {
                 self.inputs.pop();
                 continue;
             };
+            self.types.check(&row)?;
             if !self.is_kept(&row) {
                 continue;
             }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use pyralog_types::{SqlError, SqlState};
 
+use super::key_types::KeyTypes;
 use super::{Cursor, Outer, Row, open};
 use crate::query::budget::Reservation;
 use crate::query::plan::{CteScan, Plan, With};
@@ -83,6 +84,7 @@ impl Cursor for WithCursor {
                         outer: Arc::clone(&self.outer),
                         next_round: Vec::new(),
                         seen: is_distinct.then(BTreeSet::new),
+                        types: KeyTypes::default(),
                         memory: run.budget.reserve(0)?,
                     }),
                 };
@@ -170,6 +172,7 @@ struct RecursiveCursor {
     next_round: Vec<Row>,
     /// All rows so far, if duplicates are dropped.
     seen: Option<BTreeSet<Row>>,
+    types: KeyTypes,
     memory: Reservation,
 }
 
@@ -178,6 +181,7 @@ impl Cursor for RecursiveCursor {
         loop {
             run.charge_row(environment)?;
             if let Some(row) = self.current.next(environment, run)? {
+                self.types.check(&row)?;
                 if self
                     .seen
                     .as_mut()

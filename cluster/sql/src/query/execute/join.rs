@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use pyralog_types::{Datum, SqlError};
 
+use super::key_types::KeyTypes;
 use super::{Cursor, Outer, Row, collect, open};
 use crate::query::budget::Reservation;
 use crate::query::plan::{Join, JoinKind};
@@ -19,6 +20,7 @@ struct Right {
     rows: Vec<Row>,
     /// Positions by the values of the keys; `None` for a join without keys.
     positions: Option<BTreeMap<Row, Vec<usize>>>,
+    types: KeyTypes,
     /// Rows that have had a partner.
     is_matched: Vec<bool>,
     _memory: Reservation,
@@ -64,6 +66,7 @@ impl JoinCursor {
         let mut cursor = open(&self.join.right, &self.outer);
         let (rows, mut memory) = collect(&mut *cursor, environment, run)?;
         let mut positions = None;
+        let mut types = KeyTypes::default();
         if !self.join.keys.is_empty() {
             let evaluator = run.evaluator(environment, &self.outer);
             let mut map: BTreeMap<Row, Vec<usize>> = BTreeMap::new();
@@ -74,6 +77,7 @@ impl JoinCursor {
                     .iter()
                     .map(|(_, key)| evaluator.evaluate(key, row));
                 let key = key.collect::<Result<Row, _>>()?;
+                types.check(&key)?;
                 if !key.iter().any(Datum::is_null) {
                     memory.add_row(&key)?;
                     map.entry(key).or_default().push(position);
@@ -85,6 +89,7 @@ impl JoinCursor {
             is_matched: vec![false; rows.len()],
             rows,
             positions,
+            types,
             _memory: memory,
         })
     }
@@ -110,6 +115,7 @@ impl Cursor for JoinCursor {
                             let keys = self.join.keys.iter();
                             let key = keys.map(|(key, _)| evaluator.evaluate(key, &left));
                             let key = key.collect::<Result<Row, _>>()?;
+                            right.types.check(&key)?;
                             positions.get(&key).cloned().unwrap_or_default()
                         }
                     };

@@ -91,18 +91,15 @@ pub(in crate::query) fn targets(
     }
     let columns = key_columns(&scan.table, &scan.access);
     let mut prefix = prefix;
-    for (value, (_, order)) in bounds.equal.iter().zip(&columns) {
+    for (value, column) in bounds.equal.iter().zip(&columns) {
         match bound(value, evaluator)? {
-            Bound::Value(datum) => prefix.push(&datum, *order),
+            Bound::Value(datum) => push(&mut prefix, &datum, column)?,
             _ => return Ok(Vec::new()),
         }
     }
-    let order = columns
-        .get(bounds.equal.len())
-        .map_or(ColumnOrder::ASCENDING, |(_, order)| *order);
     let prefixes = match &bounds.any {
         None => vec![prefix],
-        Some(array) => any_prefixes(&prefix, array, order, evaluator)?,
+        Some(array) => any_prefixes(&prefix, array, &columns[bounds.equal.len()], evaluator)?,
     };
     let fixed_count = bounds.equal.len() + usize::from(bounds.any.is_some());
     // No value of a bound is NULL, so the entry of a unique index has no suffix.
@@ -118,7 +115,9 @@ pub(in crate::query) fn targets(
             targets.push(Target::Entries(KeyRange::single(prefix.as_bytes())));
         } else if bounds.low.is_none() && bounds.high.is_none() {
             targets.push(to_target(prefix_range(prefix.as_bytes(), direction)?));
-        } else if let Some(range) = limited_range(&prefix, bounds, order, direction, evaluator)? {
+        } else if let Some(range) =
+            limited_range(&prefix, bounds, &columns[fixed_count], direction, evaluator)?
+        {
             targets.push(to_target(range));
         }
     }
@@ -126,6 +125,21 @@ pub(in crate::query) fn targets(
         targets.reverse();
     }
     Ok(targets)
+}
+
+/// Appends a bound to a key. The bytes of another type would select arbitrary rows.
+fn push(
+    key: &mut KeyBuilder,
+    value: &Datum,
+    (column_type, order): &(ColumnType, ColumnOrder),
+) -> Result<(), SqlError> {
+    if !value.has_type(column_type) {
+        let message =
+            format!("cannot compare a key of type {column_type} with a value of another type");
+        return Err(SqlError::new(SqlState::INTERNAL, message));
+    }
+    key.push(value, *order);
+    Ok(())
 }
 
 fn after(prefix: &[u8]) -> Result<Vec<u8>, SqlError> {
@@ -147,7 +161,7 @@ fn prefix_range(prefix: &[u8], direction: Direction) -> Result<KeyRange, SqlErro
 fn any_prefixes(
     prefix: &KeyBuilder,
     array: &KeyValue,
-    order: ColumnOrder,
+    column: &(ColumnType, ColumnOrder),
     evaluator: &Evaluator<'_>,
 ) -> Result<Vec<KeyBuilder>, SqlError> {
     let Datum::Array(elements) = evaluator.evaluate(&array.value, &[])? else {
@@ -168,10 +182,10 @@ fn any_prefixes(
     });
     let prefixes = values.map(|datum| {
         let mut prefix = prefix.clone();
-        prefix.push(&datum, order);
-        prefix
+        push(&mut prefix, &datum, column)?;
+        Ok(prefix)
     });
-    let mut prefixes: Vec<_> = prefixes.collect();
+    let mut prefixes = prefixes.collect::<Result<Vec<_>, SqlError>>()?;
     prefixes.sort_by(|one, two| one.as_bytes().cmp(two.as_bytes()));
     prefixes.dedup_by(|one, two| one.as_bytes() == two.as_bytes());
     Ok(prefixes)
@@ -181,7 +195,7 @@ fn any_prefixes(
 fn limited_range(
     prefix: &KeyBuilder,
     bounds: &Bounds,
-    order: ColumnOrder,
+    column: &(ColumnType, ColumnOrder),
     direction: Direction,
     evaluator: &Evaluator<'_>,
 ) -> Result<Option<KeyRange>, SqlError> {
@@ -206,9 +220,9 @@ fn limited_range(
             _ => return Ok(None),
         };
         let mut key = prefix.clone();
-        key.push(&datum, order);
+        push(&mut key, &datum, column)?;
         // In a descending column, the smallest value is at the end.
-        let is_start = is_low != order.is_descending;
+        let is_start = is_low != column.1.is_descending;
         let is_after = *is_included != is_start;
         let key = if is_after {
             after(key.as_bytes())?

@@ -336,6 +336,9 @@ impl VirtualCursor {
             if value.is_null() {
                 return Ok(Vec::new());
             }
+            for first in rows.iter().filter_map(|part| part.rows().first()) {
+                value.check_comparable(&first[*column])?;
+            }
             values.push((*column, value));
         }
         let parts = rows.iter().rev().map(|rows| {

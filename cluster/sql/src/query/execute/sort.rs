@@ -7,6 +7,7 @@ use std::sync::Arc;
 use pyralog_types::size::row_bytes;
 use pyralog_types::{Datum, SqlError, SqlState};
 
+use super::key_types::KeyTypes;
 use super::{Cursor, Outer, Row, open};
 use crate::expression::{Evaluator, Expression};
 use crate::query::budget::Reservation;
@@ -47,6 +48,17 @@ pub(crate) fn sort_by<T: Default>(
     compare: &impl Fn(&[Datum], &[Datum]) -> Ordering,
     evaluator: &Evaluator<'_>,
 ) -> Result<(), SqlError> {
+    let mut types = KeyTypes::default();
+    items.iter().try_for_each(|item| types.check(key(item)))?;
+    merge_sort(items, key, compare, evaluator)
+}
+
+fn merge_sort<T: Default>(
+    items: &mut [T],
+    key: &impl Fn(&T) -> &[Datum],
+    compare: &impl Fn(&[Datum], &[Datum]) -> Ordering,
+    evaluator: &Evaluator<'_>,
+) -> Result<(), SqlError> {
     if items.len() < 2 {
         return Ok(());
     }
@@ -59,8 +71,8 @@ pub(crate) fn sort_by<T: Default>(
         }
     }
     let middle = items.len() / 2;
-    sort_by(&mut items[..middle], key, compare, evaluator)?;
-    sort_by(&mut items[middle..], key, compare, evaluator)?;
+    merge_sort(&mut items[..middle], key, compare, evaluator)?;
+    merge_sort(&mut items[middle..], key, compare, evaluator)?;
     let left: Vec<T> = items[..middle].iter_mut().map(std::mem::take).collect();
     let (mut merged, mut right) = (0, middle);
     for item in left {
@@ -153,6 +165,7 @@ pub(super) struct DistinctCursor {
     distinct: Arc<Distinct>,
     outer: Outer,
     seen: BTreeSet<Row>,
+    types: KeyTypes,
     memory: Option<Reservation>,
 }
 
@@ -163,6 +176,7 @@ impl DistinctCursor {
             distinct: Arc::clone(distinct),
             outer,
             seen: BTreeSet::new(),
+            types: KeyTypes::default(),
             memory: None,
         }
     }
@@ -180,6 +194,7 @@ impl Cursor for DistinctCursor {
                     key.collect::<Result<_, _>>()?
                 }
             };
+            self.types.check(&key)?;
             if self.seen.contains(&key) {
                 continue;
             }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use pyralog_types::size::{datum_bytes, row_bytes};
-use pyralog_types::{Datum, Interval, Numeric, SqlError, SqlState};
+use pyralog_types::{Datum, Interval, Numeric, SqlError, SqlState, TimeZone};
 
 use super::sort::{compare_keys, key_values, sort_by};
 use super::{Cursor, Outer, Row, collect, open};
@@ -41,15 +41,19 @@ impl Cursor for WindowCursor {
         let (mut rows, mut memory) = collect(&mut *self.input, environment, run)?;
         let evaluator = run.evaluator(environment, &self.outer);
         memory.add(rows.len() * self.node.calls.len() * size_of::<Datum>())?;
-        let mut results = Vec::new();
+        // As in PostgreSQL, the rows leave in the order of the first window that has one.
+        let mut order = None;
         for call in &self.node.calls {
-            let result = calculate(call, &rows, &evaluator, &mut memory)?;
-            results.push(result);
-        }
-        for result in results {
-            for (row, value) in rows.iter_mut().zip(result) {
-                row.push(value);
+            let positions = calculate(call, &mut rows, &evaluator, &mut memory)?;
+            if !call.partition.is_empty() || !call.order.is_empty() {
+                order.get_or_insert(positions);
             }
+        }
+        if let Some(order) = order {
+            rows = order
+                .into_iter()
+                .map(|position| std::mem::take(&mut rows[position]))
+                .collect();
         }
         let (rows, _) = self.rows.insert((rows.into_iter(), memory));
         Ok(rows.next())
@@ -62,6 +66,8 @@ type StoreResult<'a> = &'a mut dyn FnMut(usize, Datum) -> Result<(), SqlError>;
 /// Rows of a partition in order.
 struct Partition<'a> {
     call: &'a WindowCall,
+    /// Offsets of the start and of the end of the frame.
+    offsets: &'a [Datum; 2],
     rows: &'a [Row],
     /// Positions of the rows, with the values of their sort keys.
     order: &'a [(usize, Vec<Datum>)],
@@ -71,13 +77,19 @@ struct Partition<'a> {
     groups: Vec<usize>,
 }
 
-/// Returns the result for each row.
+/// Appends the result to each row. Returns the positions of the rows in the order of the window.
 fn calculate(
     call: &WindowCall,
-    rows: &[Row],
+    rows: &mut [Row],
     evaluator: &Evaluator<'_>,
     memory: &mut Reservation,
-) -> Result<Vec<Datum>, SqlError> {
+) -> Result<Vec<usize>, SqlError> {
+    let frame = &call.frame;
+    let offsets = [
+        frame_offset(&frame.start, frame.units, "starting", evaluator)?,
+        frame_offset(&frame.end, frame.units, "ending", evaluator)?,
+    ];
+    let mut positions = Vec::with_capacity(rows.len());
     let mut key_memory = evaluator.run.budget.reserve(0)?;
     let mut order = Vec::with_capacity(rows.len());
     for (position, row) in rows.iter().enumerate() {
@@ -106,18 +118,48 @@ fn calculate(
         }
         let compare = |one: &[Datum], two: &[Datum]| compare_keys(&call.order, one, two);
         sort_by(&mut members, &|(_, keys)| keys, &compare, evaluator)?;
-        let partition = Partition::new(call, rows, &members);
+        positions.extend(members.iter().map(|(position, _)| *position));
+        let partition = Partition::new(call, &offsets, rows, &members);
         partition.calculate(evaluator, &mut |index, result| {
             memory.add(datum_bytes(&result) - size_of::<Datum>())?;
             results[members[index].0] = result;
             Ok(())
         })?;
     }
-    Ok(results)
+    for (row, result) in rows.iter_mut().zip(results) {
+        row.push(result);
+    }
+    Ok(positions)
+}
+
+/// Evaluates the offset of a bound, once for all rows; NULL if it has none.
+fn frame_offset(
+    bound: &FrameBound,
+    units: FrameUnits,
+    side: &str,
+    evaluator: &Evaluator<'_>,
+) -> Result<Datum, SqlError> {
+    let (FrameBound::Preceding(offset) | FrameBound::Following(offset)) = bound else {
+        return Ok(Datum::Null);
+    };
+    let (state, problem) = match evaluator.evaluate(offset, &[])? {
+        Datum::Null => (SqlState::NULL_NOT_ALLOWED, "null"),
+        Datum::Int8(..0) if units != FrameUnits::Range => (SqlState::FRAME_OFFSET, "negative"),
+        offset => return Ok(offset),
+    };
+    Err(SqlError::new(
+        state,
+        format!("frame {side} offset must not be {problem}"),
+    ))
 }
 
 impl<'a> Partition<'a> {
-    fn new(call: &'a WindowCall, rows: &'a [Row], order: &'a [(usize, Vec<Datum>)]) -> Self {
+    fn new(
+        call: &'a WindowCall,
+        offsets: &'a [Datum; 2],
+        rows: &'a [Row],
+        order: &'a [(usize, Vec<Datum>)],
+    ) -> Self {
         let mut peers = Vec::with_capacity(order.len());
         let mut groups = Vec::with_capacity(order.len());
         let mut group = 0;
@@ -133,6 +175,7 @@ impl<'a> Partition<'a> {
         }
         Self {
             call,
+            offsets,
             rows,
             order,
             peers,
@@ -337,7 +380,7 @@ impl<'a> Partition<'a> {
         evaluator: &Evaluator<'_>,
     ) -> Result<usize, SqlError> {
         let units = self.call.frame.units;
-        let (distance, is_preceding) = match bound {
+        let is_preceding = match bound {
             FrameBound::UnboundedPreceding => return Ok(0),
             FrameBound::UnboundedFollowing => return Ok(self.order.len()),
             FrameBound::CurrentRow => {
@@ -347,28 +390,17 @@ impl<'a> Partition<'a> {
                 };
                 return Ok(if is_start { first } else { after });
             }
-            FrameBound::Preceding(distance) => (distance, true),
-            FrameBound::Following(distance) => (distance, false),
+            FrameBound::Preceding(_) => true,
+            FrameBound::Following(_) => false,
         };
-        let distance = evaluator.evaluate(distance, self.row(index))?;
-        let invalid = |problem: &str| {
-            let side = if is_start { "starting" } else { "ending" };
-            let message = format!("frame {side} offset must not be {problem}");
-            SqlError::new(SqlState::FRAME_OFFSET, message)
-        };
-        if distance.is_null() {
-            return Err(SqlError::new(
-                SqlState::NULL_NOT_ALLOWED,
-                invalid("null").message(),
-            ));
-        }
+        let distance = &self.offsets[usize::from(!is_start)];
         if units == FrameUnits::Range {
-            return self.range_bound(index, &distance, is_preceding, is_start, &invalid);
+            let zone = evaluator.environment.session.time_zone();
+            return self.range_bound(index, distance, is_preceding, is_start, zone);
         }
-        let Datum::Int8(distance) = distance else {
-            return Err(invalid("of this type"));
-        };
-        let distance = usize::try_from(distance).map_err(|_| invalid("negative"))?;
+        let distance = integer(distance)
+            .and_then(|distance| usize::try_from(distance).ok())
+            .unwrap_or(usize::MAX);
         if units == FrameUnits::Rows {
             let position = if is_preceding {
                 index.checked_sub(distance)
@@ -404,7 +436,7 @@ impl<'a> Partition<'a> {
         distance: &Datum,
         is_preceding: bool,
         is_start: bool,
-        invalid: &dyn Fn(&str) -> SqlError,
+        zone: &TimeZone,
     ) -> Result<usize, SqlError> {
         let key = &self.call.order[0];
         let value = &self.order[index].1[0];
@@ -412,16 +444,30 @@ impl<'a> Partition<'a> {
             let (first, after) = self.peers[index];
             return Ok(if is_start { first } else { after });
         }
-        if is_negative(distance) {
-            return Err(invalid("negative"));
+        let is_negative = match (value, distance) {
+            (Datum::Time(_), Datum::Interval(interval)) => interval.micros < 0,
+            _ => is_negative(distance),
+        };
+        if is_negative || is_nan(distance) {
+            let message = "invalid preceding or following size in window function";
+            return Err(SqlError::new(SqlState::FRAME_OFFSET, message));
         }
         let is_smaller = is_preceding != key.is_descending;
-        let limit = add_distance(value, distance, is_smaller);
+        let limit = add_distance(value, distance, is_smaller, zone);
+        // Infinity minus infinity: all numbers are within the bound.
+        let is_indefinite = !is_nan(value) && limit.as_ref().is_some_and(is_nan);
         // NULLs are before or after all values.
         let position = self.order.partition_point(|(_, keys)| {
             let other = &keys[0];
             if other.is_null() {
                 return key.has_nulls_first;
+            }
+            if is_indefinite {
+                return if is_nan(other) {
+                    key.is_descending
+                } else {
+                    !is_start
+                };
             }
             let Some(limit) = &limit else {
                 return !is_preceding;
@@ -439,6 +485,15 @@ impl<'a> Partition<'a> {
             }
         });
         Ok(position)
+    }
+}
+
+fn is_nan(value: &Datum) -> bool {
+    match value {
+        Datum::Float4(number) => number.is_nan(),
+        Datum::Float8(number) => number.is_nan(),
+        Datum::Numeric(number) => *number == Numeric::NAN,
+        _ => false,
     }
 }
 
@@ -478,7 +533,12 @@ fn integer(value: &Datum) -> Option<i64> {
 }
 
 /// Adds or subtracts a distance; `None` if the result is beyond all values.
-fn add_distance(value: &Datum, distance: &Datum, is_smaller: bool) -> Option<Datum> {
+fn add_distance(
+    value: &Datum,
+    distance: &Datum,
+    is_smaller: bool,
+    zone: &TimeZone,
+) -> Option<Datum> {
     let sum = |value: i64, distance: i64| {
         let sum = if is_smaller {
             value.checked_sub(distance)
@@ -520,7 +580,7 @@ fn add_distance(value: &Datum, distance: &Datum, is_smaller: bool) -> Option<Dat
             time.checked_add(span(interval)?).map(Datum::Timestamp)
         }
         (Datum::Timestamptz(time), Datum::Interval(interval)) => {
-            time.checked_add(span(interval)?).map(Datum::Timestamptz)
+            time.add_in(span(interval)?, zone).map(Datum::Timestamptz)
         }
         (Datum::Interval(value), Datum::Interval(interval)) => {
             value.checked_add(span(interval)?).map(Datum::Interval)

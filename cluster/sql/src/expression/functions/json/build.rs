@@ -5,7 +5,8 @@ use pyralog_types::{Datum, Jsonb, JsonbNumber, Numeric, SqlError, SqlState, Text
 use super::{jsonb, jsonb_datum, new_array, new_object};
 use crate::expression::convert::{new_text, output_text};
 use crate::expression::evaluate::Invocation;
-use crate::expression::functions::{text, text_datum, unexpected, variadic};
+use crate::expression::functions::array::{array, flat_elements};
+use crate::expression::functions::{text, text_datum, variadic};
 use crate::session::Environment;
 use crate::sql_type::SqlType;
 
@@ -191,6 +192,13 @@ pub(in crate::expression::functions) fn key_text(
         let message = "argument 1: key must not be null";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER, message));
     }
+    if *sql_type == SqlType::Json
+        || matches!(datum, Datum::Array(_) | Datum::Record(_) | Datum::Jsonb(_))
+    {
+        return Err(SqlError::parameter(
+            "key value must be scalar, not array, composite, or json",
+        ));
+    }
     let text = match datum {
         Datum::Bool(value) => value.to_string(),
         datum => scalar_text(datum, sql_type, environment)?,
@@ -232,19 +240,19 @@ pub(super) fn build_object(invocation: &Invocation<'_>, arguments: &[Datum]) -> 
 
 /// Creates an object from one array with keys and values, or from two.
 pub(super) fn object_of_texts(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let elements = |datum: &Datum| match datum {
-        Datum::Array(array) => Ok(array.elements().to_vec()),
-        other => Err(unexpected(other)),
-    };
-    let first = elements(&arguments[0])?;
     let error = |message: &str| Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT, message));
     let pairs: Vec<(Datum, Datum)> = if let Some(values) = arguments.get(1) {
-        let values = elements(values)?;
+        let (first, values) = (flat_elements(&arguments[0])?, flat_elements(values)?);
         if first.len() != values.len() {
             return error("mismatched array dimensions");
         }
-        first.into_iter().zip(values).collect()
+        first.iter().cloned().zip(values.iter().cloned()).collect()
     } else {
+        let first = match array(&arguments[0])?.dimensions() {
+            [_, columns] if columns.length == 2 => array(&arguments[0])?.elements(),
+            [_, _] => return error("array must have two columns"),
+            _ => flat_elements(&arguments[0])?,
+        };
         if first.len() % 2 != 0 {
             return error("array must have even number of elements");
         }

@@ -6,7 +6,7 @@ use pyralog_types::{Datum, Jsonb, SqlError, SqlState};
 
 use super::{item_index, jsonb, jsonb_datum, new_array, new_object};
 use crate::expression::convert::new_text;
-use crate::expression::functions::array::array;
+use crate::expression::functions::array::flat_elements;
 use crate::expression::functions::{integer, text};
 
 type Outcome = Result<Datum, SqlError>;
@@ -15,8 +15,8 @@ type Outcome = Result<Datum, SqlError>;
 pub(in crate::expression::functions) fn remove(value: &Jsonb, key: &Datum) -> Outcome {
     let keys = match key {
         Datum::Text(key) => BTreeSet::from([&**key]),
-        Datum::Array(keys) => {
-            let keys = keys.elements().iter().filter(|key| !key.is_null());
+        Datum::Array(_) => {
+            let keys = flat_elements(key)?.iter().filter(|key| !key.is_null());
             keys.map(text).collect::<Result<_, _>>()?
         }
         index => return remove_item(value, integer(index)?),
@@ -76,7 +76,7 @@ impl Change<'_> {
 
 /// Changes the value at a path.
 pub(super) fn change(value: &Datum, path: &Datum, change: &Change<'_>) -> Outcome {
-    let value = jsonb(value)?;
+    let (value, path) = (jsonb(value)?, flat_elements(path)?);
     let is_empty = match value {
         Jsonb::Array(array) => array.items().is_empty(),
         Jsonb::Object(object) => object.entries().is_empty(),
@@ -91,7 +91,6 @@ pub(super) fn change(value: &Datum, path: &Datum, change: &Change<'_>) -> Outcom
     if is_empty && change.created().is_none() {
         return Ok(jsonb_datum(value.clone()));
     }
-    let path = array(path)?.elements();
     change_at(value, path, 1, change).map(jsonb_datum)
 }
 
@@ -105,9 +104,6 @@ fn change_at(
     let Some((key, rest)) = path.split_first() else {
         return Ok(value.clone());
     };
-    if !matches!(value, Jsonb::Array(_) | Jsonb::Object(_)) {
-        return Ok(value.clone());
-    }
     if key.is_null() {
         let message = format!("path element at position {position} is null");
         return Err(SqlError::new(SqlState::NULL_NOT_ALLOWED, message));
@@ -136,13 +132,13 @@ fn change_at(
             new_object(entries)
         }
         Jsonb::Array(array) => {
-            let index: i64 = key.trim().parse().map_err(|_| {
+            let index: i32 = key.trim_start().parse().map_err(|_| {
                 let message =
                     format!("path element at position {position} is not an integer: \"{key}\"");
                 SqlError::new(SqlState::INVALID_TEXT, message)
             })?;
             let mut items = array.items().to_vec();
-            match (item_index(items.len(), index), change) {
+            match (item_index(items.len(), index.into()), change) {
                 (Some(found), _) if !is_last => {
                     items[found] = change_at(&items[found], rest, position + 1, change)?;
                 }

@@ -35,6 +35,18 @@ pub(super) fn divide(text: &str) -> JsonText<'_> {
     JsonText::Object(entries.collect())
 }
 
+/// Returns the name of the type of the outermost value.
+pub(super) fn kind(text: &str) -> &'static str {
+    match text.trim_start().chars().next() {
+        Some('{') => "object",
+        Some('[') => "array",
+        Some('"') => "string",
+        Some('t' | 'f') => "boolean",
+        Some('n') => "null",
+        _ => "number",
+    }
+}
+
 /// Splits at separators that are in no string, array or object.
 fn split_parts(text: &str, separator: char) -> Vec<&str> {
     let mut parts = Vec::new();
@@ -107,6 +119,7 @@ pub(super) fn strip_nulls(text: &str, evaluator: &Evaluator<'_>) -> Result<Strin
     // Each level reads its text again.
     evaluator.charge(1 + text.len() / BYTES_PER_UNIT)?;
     let stripped = match divide(text) {
+        JsonText::Scalar(value) if value.starts_with('"') => value.parse::<Jsonb>()?.to_string(),
         JsonText::Scalar(value) => value.to_owned(),
         JsonText::Array(items) => {
             let items = items.into_iter().map(|item| strip_nulls(item, evaluator));

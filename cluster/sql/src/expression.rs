@@ -48,7 +48,7 @@ pub(crate) use self::{
     },
     resolve::{resolve_function, resolve_named, resolve_operator},
     signature::{Function, Volatility, find_function, has_cast, internal},
-    simplify::{extract_common, replace_nulls, simplify},
+    simplify::{extract_common, replace_nulls, simplify, simplify_in},
 };
 use crate::query::Plan;
 use crate::sql_type::{SqlType, TypeModifier};

@@ -139,7 +139,7 @@ fn offload(
 ) -> Result<(), SqlError> {
     let mut candidate = plan.clone();
     remove_keys(&mut candidate)?;
-    let candidate = crate::query::optimize_bounded(candidate)?;
+    let candidate = crate::query::optimize_bounded(candidate, lowering.environment.session)?;
     if let Ok(mut lowered) = lowering.lower(&candidate)
         && lowered.correlations.is_empty()
         && (is_order_free || lowered.order.is_some())
@@ -171,7 +171,7 @@ fn offload(
                 if cte.recursion.is_none() {
                     let mut own = cte.plan.clone();
                     remove_keys(&mut own)?;
-                    let own = crate::query::optimize_bounded(own)?;
+                    let own = crate::query::optimize_bounded(own, lowering.environment.session)?;
                     lowering.ctes.push((cte.number, own));
                 }
             }

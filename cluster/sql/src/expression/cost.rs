@@ -42,10 +42,11 @@ impl Evaluator<'_> {
     #[inline]
     pub(crate) fn count_read(&self, bytes: usize) -> Result<(), SqlError> {
         let units = bytes / BYTES_PER_UNIT;
+        self.advance(1 + units)?;
         if bytes > FREE_BYTES_MAX && self.run.budget.is_metered() {
             self.run.budget.charge(units)?;
         }
-        self.advance(1 + units)
+        Ok(())
     }
 
     #[inline]

@@ -16,11 +16,21 @@ use crate::session::{Environment, NoSystemRelations, Session};
 /// high: a short text takes much time and memory before the limits of its statement apply.
 const FOLDING_UNITS: usize = 64;
 const PART_UNITS: usize = 16;
+/// Maximum number of conditions that move out of an `OR`. Too low: joins lose keys. Too high: it takes quadratic time.
+const COMMON_COUNT_MAX: usize = 64;
 
-/// Session for functions that need none.
-struct NoSession;
+/// Session for functions that need none. It only passes on checks for cancellation.
+struct FoldingSession<'a>(Option<&'a dyn Session>);
 
-impl Session for NoSession {
+impl Session for FoldingSession<'_> {
+    fn check_canceled(&self) -> Result<(), SqlError> {
+        self.0.map_or(Ok(()), Session::check_canceled)
+    }
+
+    fn count_step(&self) -> Result<(), SqlError> {
+        self.0.map_or(Ok(()), Session::count_step)
+    }
+
     fn transaction_time(&self) -> pyralog_types::Timestamp {
         unreachable!("immutable functions do not use the clock")
     }
@@ -28,13 +38,28 @@ impl Session for NoSession {
 
 /// Replaces constant parts of an expression by their values.
 pub(crate) fn simplify(expression: &mut Expression) -> Result<(), SqlError> {
+    fold_all(expression, &FoldingSession(None))
+}
+
+/// Like [`simplify`], until the session cancels the statement.
+pub(crate) fn simplify_in(
+    expression: &mut Expression,
+    session: &dyn Session,
+) -> Result<(), SqlError> {
+    fold_all(expression, &FoldingSession(Some(session)))
+}
+
+fn fold_all(expression: &mut Expression, session: &FoldingSession<'_>) -> Result<(), SqlError> {
+    if expression.is_leaf() {
+        return Ok(());
+    }
     let catalog = crate::catalog::Catalog::new();
     let search_path = crate::catalog::SearchPath::default();
     let environment = Environment {
         catalog: &catalog,
         search_path: &search_path,
         storage: &EmptyStorage,
-        session: &NoSession,
+        session,
         system: &NoSystemRelations,
     };
     let mut units = FOLDING_UNITS;
@@ -129,6 +154,7 @@ fn fold(expression: &mut Expression, evaluator: &Evaluator<'_>) -> Result<(), Sq
         return Ok(());
     }
     if !expression.is_leaf() && expression.is_foldable() {
+        evaluator.environment.session.count_step()?;
         match evaluator.evaluate(expression, &[]) {
             Ok(value) => *expression = Expression::Constant(value),
             Err(error)
@@ -173,13 +199,17 @@ pub(crate) fn replace_nulls(condition: &mut Expression) {
 }
 
 /// Changes `a AND b OR a AND c` into `a AND (b OR c)`, so that `a` can serve a join or an index.
-pub(crate) fn extract_common(condition: &mut Expression) {
+pub(crate) fn extract_common(
+    condition: &mut Expression,
+    session: &dyn Session,
+) -> Result<(), SqlError> {
     if let Expression::And(parts) = condition {
-        parts.iter_mut().for_each(extract_common);
-        return;
+        return parts
+            .iter_mut()
+            .try_for_each(|part| extract_common(part, session));
     }
     let Expression::Or(branches) = condition else {
-        return;
+        return Ok(());
     };
     let branches = branches.iter().map(|branch| {
         let mut conjuncts = Vec::new();
@@ -188,12 +218,20 @@ pub(crate) fn extract_common(condition: &mut Expression) {
     });
     let mut branches: Vec<Vec<_>> = branches.collect();
     let Some((first, others)) = branches.split_first() else {
-        return;
+        return Ok(());
     };
-    let mut common = first.clone();
-    common.retain(|part| !part.is_volatile() && others.iter().all(|branch| branch.contains(part)));
+    let mut common = Vec::new();
+    for part in first {
+        session.count_step()?;
+        if common.len() < COMMON_COUNT_MAX
+            && !part.is_volatile()
+            && others.iter().all(|branch| branch.contains(part))
+        {
+            common.push(part.clone());
+        }
+    }
     if common.is_empty() {
-        return;
+        return Ok(());
     }
     for branch in &mut branches {
         branch.retain(|part| !common.contains(part));
@@ -206,6 +244,7 @@ pub(crate) fn extract_common(condition: &mut Expression) {
     if let Some(found) = Expression::all(common) {
         *condition = found;
     }
+    Ok(())
 }
 
 fn finish_case(expression: &mut Expression) {

@@ -24,7 +24,8 @@ use super::bind::too_complex;
 use super::plan::{
     AggregateNode, Distinct, Filter, Limit, LockRows, Plan, SetOperation, Sort, With,
 };
-use crate::expression::{Expression, extract_common, replace_nulls, simplify};
+use crate::expression::{Expression, extract_common, replace_nulls, simplify_in};
+use crate::session::Session;
 use crate::stack::{with_depth, with_step};
 
 /// Maximum depth of a plan with its expressions. Too low: long chains of joins and `UNION`s are
@@ -68,49 +69,52 @@ pub(crate) fn measure_expression(expression: &mut Expression) -> Result<usize, S
 }
 
 /// Returns a plan with the same rows that reads less.
-pub(super) fn optimize(mut plan: Plan) -> Result<Plan, SqlError> {
-    simplify_plan(&mut plan)?;
-    let mut plan = push(plan, Vec::new());
+pub(super) fn optimize(mut plan: Plan, session: &dyn Session) -> Result<Plan, SqlError> {
+    simplify_plan(&mut plan, session)?;
+    let mut plan = push(plan, Vec::new(), session)?;
     let width = plan.width();
     prune::prune(&mut plan, &vec![true; width]);
     Ok(plan)
 }
 
 /// Optimizes a plan that was not measured, if it is not too deep.
-pub(crate) fn optimize_bounded(mut plan: Plan) -> Result<Plan, SqlError> {
+pub(crate) fn optimize_bounded(mut plan: Plan, session: &dyn Session) -> Result<Plan, SqlError> {
     let depth = measure(&mut plan)?;
-    with_depth(depth, || optimize(plan))
+    with_depth(depth, || optimize(plan, session))
 }
 
 /// Optimizes an expression that does not belong to a plan.
-pub(crate) fn optimize_expression(expression: &mut Expression) -> Result<(), SqlError> {
+pub(crate) fn optimize_expression(
+    expression: &mut Expression,
+    session: &dyn Session,
+) -> Result<(), SqlError> {
     let depth = measure_expression(expression)?;
     with_depth(depth, || {
-        simplify(expression)?;
-        optimize_subqueries(expression)
+        simplify_in(expression, session)?;
+        optimize_subqueries(expression, session)
     })
 }
 
 /// Evaluates constants, and optimizes the subqueries of expressions.
-fn simplify_plan(plan: &mut Plan) -> Result<(), SqlError> {
+fn simplify_plan(plan: &mut Plan, session: &dyn Session) -> Result<(), SqlError> {
     plan.try_for_each_expression_mut(&mut |expression| {
-        simplify(expression)?;
-        optimize_subqueries(expression)
+        simplify_in(expression, session)?;
+        optimize_subqueries(expression, session)
     })?;
     if let Plan::Filter(filter) = plan {
         let condition = &mut Arc::make_mut(filter).condition;
         replace_nulls(condition);
-        extract_common(condition);
+        extract_common(condition, session)?;
     }
-    plan.try_for_each_input_mut(&mut simplify_plan)
+    plan.try_for_each_input_mut(&mut |input| simplify_plan(input, session))
 }
 
-fn optimize_subqueries(expression: &mut Expression) -> Result<(), SqlError> {
+fn optimize_subqueries(expression: &mut Expression, session: &dyn Session) -> Result<(), SqlError> {
     if let Expression::Subquery(subquery) = expression {
         let plan = std::mem::replace(&mut subquery.plan, Arc::new(Plan::one_row()));
-        subquery.plan = Arc::new(optimize(Arc::unwrap_or_clone(plan))?);
+        subquery.plan = Arc::new(optimize(Arc::unwrap_or_clone(plan), session)?);
     }
-    expression.try_for_each_part_mut(&mut optimize_subqueries)
+    expression.try_for_each_part_mut(&mut |part| optimize_subqueries(part, session))
 }
 
 /// Adds conditions, cheap ones first.
@@ -144,10 +148,24 @@ fn is_movable(condition: &Expression, expressions: &[Expression]) -> bool {
     })
 }
 
+/// Splits conditions into those that each branch of a set operation gets, and those that are too large for that.
+fn split_copyable(conditions: Vec<Expression>) -> (Vec<Expression>, Vec<Expression>) {
+    /// Too low: branches read rows that a key would skip. Too high: the copies fill the memory.
+    const PART_COUNT_MAX: usize = 256;
+    let mut count = 0;
+    conditions.into_iter().partition(|condition| {
+        !condition.contains(&mut |_| {
+            count += 1;
+            count > PART_COUNT_MAX
+        })
+    })
+}
+
 /// Applies conditions on the columns of a plan node as far down as possible.
-fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
-    match plan {
-        Plan::Filter(node) => push_filter(Arc::unwrap_or_clone(node), conditions),
+fn push(plan: Plan, conditions: Vec<Expression>, session: &dyn Session) -> Result<Plan, SqlError> {
+    session.count_step()?;
+    Ok(match plan {
+        Plan::Filter(node) => push_filter(Arc::unwrap_or_clone(node), conditions, session)?,
         Plan::Project(node) => {
             let node = Arc::unwrap_or_clone(node);
             let (mut below, above): (Vec<_>, Vec<_>) = conditions
@@ -156,14 +174,19 @@ fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
             for condition in &mut below {
                 condition.substitute_columns(&|column| node.expressions[column].clone());
             }
-            filter(push(node.input, below).project(node.expressions), above)
+            filter(
+                push(node.input, below, session)?.project(node.expressions),
+                above,
+            )
         }
-        Plan::Barrier(input) => barrier::push_barrier(Arc::unwrap_or_clone(input), conditions),
-        Plan::Join(node) => join::push_join(Arc::unwrap_or_clone(node), conditions),
-        Plan::Aggregate(node) => push_aggregate(Arc::unwrap_or_clone(node), conditions),
+        Plan::Barrier(input) => {
+            barrier::push_barrier(Arc::unwrap_or_clone(input), conditions, session)?
+        }
+        Plan::Join(node) => join::push_join(Arc::unwrap_or_clone(node), conditions, session)?,
+        Plan::Aggregate(node) => push_aggregate(Arc::unwrap_or_clone(node), conditions, session)?,
         Plan::Window(node) => {
             let mut node = Arc::unwrap_or_clone(node);
-            node.input = push(node.input, Vec::new());
+            node.input = push(node.input, Vec::new(), session)?;
             filter(Plan::Window(node.into()), conditions)
         }
         Plan::ProjectSet(node) => {
@@ -172,23 +195,23 @@ fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
             let (below, above): (Vec<_>, Vec<_>) = conditions
                 .into_iter()
                 .partition(|condition| uses_only(condition, |column| column < width));
-            node.input = push(node.input, below);
+            node.input = push(node.input, below, session)?;
             filter(Plan::ProjectSet(node.into()), above)
         }
         Plan::Sort(node) => {
             let Sort { input, keys, limit } = Arc::unwrap_or_clone(node);
-            order::sort(push(input, conditions), keys, limit)
+            order::sort(push(input, conditions, session)?, keys, limit)
         }
         Plan::Distinct(node) => {
             let Distinct { input, keys } = Arc::unwrap_or_clone(node);
             if keys.is_none() {
-                let input = push(input, conditions);
-                return Plan::Distinct(Distinct { input, keys }.into());
+                let input = push(input, conditions, session)?;
+                return Ok(Plan::Distinct(Distinct { input, keys }.into()));
             }
-            let input = push(input, Vec::new());
+            let input = push(input, Vec::new(), session)?;
             filter(Plan::Distinct(Distinct { input, keys }.into()), conditions)
         }
-        Plan::LockRows(node) => push_lock(Arc::unwrap_or_clone(node), conditions),
+        Plan::LockRows(node) => push_lock(Arc::unwrap_or_clone(node), conditions, session)?,
         Plan::Limit(node) => {
             let mut node: Limit = Arc::unwrap_or_clone(node);
             let below = match &mut node.input {
@@ -204,26 +227,27 @@ fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
             {
                 Arc::make_mut(sort).limit.clone_from(&node.limit);
             }
-            node.input = push(node.input, Vec::new());
+            node.input = push(node.input, Vec::new(), session)?;
             filter(Plan::Limit(node.into()), conditions)
         }
         Plan::SetOperation(node) => {
             let mut node: SetOperation = Arc::unwrap_or_clone(node);
-            node.left = push(node.left, conditions.clone());
-            node.right = push(node.right, conditions);
-            Plan::SetOperation(node.into())
+            let (conditions, above) = split_copyable(conditions);
+            node.left = push(node.left, conditions.clone(), session)?;
+            node.right = push(node.right, conditions, session)?;
+            filter(Plan::SetOperation(node.into()), above)
         }
         Plan::With(node) => {
             let mut node: With = Arc::unwrap_or_clone(node);
             for cte in &mut node.ctes {
                 let plan = std::mem::replace(&mut cte.plan, Plan::one_row());
-                cte.plan = push(plan, Vec::new());
+                cte.plan = push(plan, Vec::new(), session)?;
                 if let Some((recursion, _)) = &mut cte.recursion {
                     let plan = std::mem::replace(recursion, Plan::one_row());
-                    *recursion = push(plan, Vec::new());
+                    *recursion = push(plan, Vec::new(), session)?;
                 }
             }
-            node.body = push(node.body, conditions);
+            node.body = push(node.body, conditions, session)?;
             Plan::With(node.into())
         }
         Plan::Scan(scan) => Plan::Scan(access::choose(&scan, conditions).into()),
@@ -236,26 +260,37 @@ fn push(plan: Plan, conditions: Vec<Expression>) -> Plan {
         | Plan::Counted(_)
         | Plan::Analyze(_)
         | Plan::ColumnarScan(..)) => filter(plan, conditions),
-    }
+    })
 }
 
 /// Moves the conditions of a filter down, except volatile ones and those that are the same for all rows.
-fn push_filter(node: Filter, mut conditions: Vec<Expression>) -> Plan {
+fn push_filter(
+    node: Filter,
+    mut conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     let mut own = Vec::new();
     node.condition.into_conjuncts(&mut own);
     let (volatile, own): (Vec<_>, Vec<_>) = own.into_iter().partition(Expression::is_volatile);
     let (own, one_time): (Vec<_>, Vec<_>) = own.into_iter().partition(Expression::has_columns);
     let plan = if volatile.is_empty() {
         conditions.extend(own);
-        push(node.input, conditions)
+        push(node.input, conditions, session)?
     } else {
-        filter(filter(push(node.input, own), volatile), conditions)
+        filter(
+            filter(push(node.input, own, session)?, volatile),
+            conditions,
+        )
     };
-    filter(plan, one_time)
+    Ok(filter(plan, one_time))
 }
 
 /// Applies conditions on keys that all groups have before the rows are grouped.
-fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan {
+fn push_aggregate(
+    mut node: AggregateNode,
+    conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     if node.keys.is_empty() && node.aggregates.is_empty() {
         // The only group exists whatever its rows are.
         node.input = Plan::one_row();
@@ -270,12 +305,16 @@ fn push_aggregate(mut node: AggregateNode, conditions: Vec<Expression>) -> Plan 
     for condition in &mut below {
         condition.substitute_columns(&|column| node.keys[column].clone());
     }
-    node.input = push(node.input, below);
-    filter(Plan::Aggregate(node.into()), above)
+    node.input = push(node.input, below, session)?;
+    Ok(filter(Plan::Aggregate(node.into()), above))
 }
 
 /// Applies conditions before rows are locked, and again after a concurrent update.
-fn push_lock(mut node: LockRows, mut conditions: Vec<Expression>) -> Plan {
+fn push_lock(
+    mut node: LockRows,
+    mut conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     node.recheck = filter(node.recheck, conditions.clone());
     for condition in &mut conditions {
         condition.map_columns(&|column| node.columns[column]);
@@ -285,6 +324,6 @@ fn push_lock(mut node: LockRows, mut conditions: Vec<Expression>) -> Plan {
     if let Plan::Sort(sort) = &mut node.input {
         Arc::make_mut(sort).limit = Some(Expression::NULL);
     }
-    node.input = push(node.input, conditions);
-    Plan::LockRows(node.into())
+    node.input = push(node.input, conditions, session)?;
+    Ok(Plan::LockRows(node.into()))
 }

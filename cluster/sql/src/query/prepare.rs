@@ -179,7 +179,7 @@ fn prepare_with(
     let columns = columns.collect();
     let depth = measure(&mut bound.plan)?;
     let is_repeatable = !with_depth(depth, || bound.plan.has_volatile());
-    let plan = with_depth(depth, || optimize(bound.plan))?;
+    let plan = with_depth(depth, || optimize(bound.plan, binder.environment.session))?;
     let accesses = binder.accesses.take();
     let parameters = binder.into_parameter_types()?;
     Ok(Prepared {
@@ -209,7 +209,7 @@ pub(crate) fn bind_unoptimized(
     let mut bound = context.bind_query(query)?;
     bound.finish_types(context)?;
     let depth = measure(&mut bound.plan)?;
-    let plan = with_depth(depth, || optimize(change(bound.plan)?))?;
+    let plan = with_depth(depth, || optimize(change(bound.plan)?, environment.session))?;
     Ok(Prepared {
         plan: Arc::new(plan),
         depth,

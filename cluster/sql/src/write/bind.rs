@@ -248,7 +248,10 @@ fn bind_command(
         WriteCommand::Query(query) => {
             let mut bound = context.bind_query(query)?;
             bound.finish_types(context)?;
-            let plan = optimize_bounded(bound.plan.with_ctes(ctes))?;
+            let plan = optimize_bounded(
+                bound.plan.with_ctes(ctes),
+                context.binder.environment.session,
+            )?;
             Ok((BoundCommand::Query(plan), Some(bound.columns)))
         }
     }
@@ -455,7 +458,7 @@ fn bind_change(
         .project(columns.chain(new.values).collect());
     let update = BoundUpdate {
         rules,
-        plan: optimize_bounded(plan.with_ctes(ctes))?,
+        plan: optimize_bounded(plan.with_ctes(ctes), context.binder.environment.session)?,
         columns: new.columns,
         returning,
     };

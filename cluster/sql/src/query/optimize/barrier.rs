@@ -6,16 +6,26 @@
 
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::{filter, push};
 use crate::expression::{Expression, Operator};
 use crate::query::plan::Plan;
+use crate::session::Session;
 
 /// Applies conditions to the rows of a barrier.
-pub(super) fn push_barrier(input: Plan, conditions: Vec<Expression>) -> Plan {
+pub(super) fn push_barrier(
+    input: Plan,
+    conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     let (below, above): (Vec<_>, Vec<_>) = conditions
         .into_iter()
         .partition(|condition| is_leakproof(condition, &input));
-    filter(Plan::Barrier(Arc::new(push(input, below))), above)
+    Ok(filter(
+        Plan::Barrier(Arc::new(push(input, below, session)?)),
+        above,
+    ))
 }
 
 fn is_leakproof(condition: &Expression, input: &Plan) -> bool {

@@ -6,11 +6,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use pyralog_types::SqlError;
+
 use super::estimate::{estimate, rows};
 use super::{filter, push, uses_only};
 use crate::estimate::{JoinInput, join_order};
 use crate::expression::{Comparison, Expression};
 use crate::query::plan::{Join, JoinKind, Plan};
+use crate::session::Session;
 
 /// Relation of a group.
 struct Leaf {
@@ -38,15 +41,19 @@ fn conjuncts(condition: Option<Expression>) -> Vec<Expression> {
 }
 
 /// Applies conditions to a join.
-pub(super) fn push_join(join: Join, conditions: Vec<Expression>) -> Plan {
+pub(super) fn push_join(
+    join: Join,
+    conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     if join.kind == JoinKind::Inner && join.captures.is_none() {
         let mut leaves = Vec::new();
         let mut all = conditions;
         flatten(Plan::Join(join.into()), 0, &mut leaves, &mut all);
-        return order_group(leaves, all);
+        return order_group(leaves, all, session);
     }
     if let Some(plan) = avoid_product(&join, &conditions) {
-        return push(plan, conditions);
+        return push(plan, conditions, session);
     }
     let width = join.left.width();
     let is_left = |column: usize| column < width;
@@ -75,23 +82,29 @@ pub(super) fn push_join(join: Join, conditions: Vec<Expression>) -> Plan {
     for condition in &mut right {
         condition.map_columns(&|column| column - width);
     }
-    let left = push(join.left, left);
+    let left = push(join.left, left, session)?;
     if join.captures.is_some() {
         let joined = Join {
             left,
-            right: push(join.right, right),
+            right: push(join.right, right, session)?,
             condition: Expression::all(own),
             ..join
         };
-        return filter(Plan::Join(joined.into()), above);
+        return Ok(filter(Plan::Join(joined.into()), above));
     }
     let table = is_table(&join.right).then(|| (join.right.clone(), right.clone()));
-    let right = push(join.right, right);
+    let right = push(join.right, right, session)?;
     let (keys, rest) = split_keys(own, &|column| column < width, width);
     let joined = if join.kind == JoinKind::Left
-        && let Some(found) =
-            lookup_join(JoinKind::Left, &left, table.as_ref(), &right, &keys, &rest)
-    {
+        && let Some(found) = lookup_join(
+            JoinKind::Left,
+            &left,
+            table.as_ref(),
+            &right,
+            &keys,
+            &rest,
+            session,
+        )? {
         found
     } else {
         Plan::Join(Arc::new(Join {
@@ -103,7 +116,7 @@ pub(super) fn push_join(join: Join, conditions: Vec<Expression>) -> Plan {
             condition: Expression::all(rest),
         }))
     };
-    filter(joined, above)
+    Ok(filter(joined, above))
 }
 
 /// Moves a `LATERAL` relation to the only side of a product that it uses, if no condition links the
@@ -226,7 +239,11 @@ fn split_keys(
 }
 
 /// Orders a group of relations, and restores the order of their columns.
-fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
+fn order_group(
+    mut leaves: Vec<Leaf>,
+    conditions: Vec<Expression>,
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     let (volatile, conditions): (Vec<_>, Vec<_>) =
         conditions.into_iter().partition(Expression::is_volatile);
     let mut waiting = Vec::new();
@@ -247,7 +264,7 @@ fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
     for (leaf, own) in leaves.iter_mut().zip(own) {
         let plan = std::mem::replace(&mut leaf.plan, Plan::one_row());
         leaf.table = is_table(&plan).then(|| (plan.clone(), own.clone()));
-        leaf.plan = push(plan, own);
+        leaf.plan = push(plan, own, session)?;
     }
     let total: usize = leaves.iter().map(|leaf| leaf.width).sum();
     let mut leaves = in_join_order(leaves, &waiting);
@@ -259,6 +276,7 @@ fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
     }
     let mut plan = first.plan;
     for next in leaves {
+        session.count_step()?;
         let width = plan.width();
         for column in 0..next.width {
             places[next.offset + column] = Some(width + column);
@@ -270,7 +288,7 @@ fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
         for condition in &mut ready {
             condition.map_columns(&|column| places[column].unwrap_or(column));
         }
-        plan = join_next(plan, next, ready, &mut places);
+        plan = join_next(plan, next, ready, &mut places, session)?;
     }
     let is_in_order = places
         .iter()
@@ -282,7 +300,7 @@ fn order_group(mut leaves: Vec<Leaf>, conditions: Vec<Expression>) -> Plan {
             .map(|place| Expression::Column(place.unwrap_or(0)));
         plan = plan.project(columns.collect());
     }
-    filter(filter(plan, waiting), volatile)
+    Ok(filter(filter(plan, waiting), volatile))
 }
 
 fn is_table(plan: &Plan) -> bool {
@@ -319,7 +337,8 @@ fn join_next(
     next: Leaf,
     conditions: Vec<Expression>,
     places: &mut [Option<usize>],
-) -> Plan {
+    session: &dyn Session,
+) -> Result<Plan, SqlError> {
     let width = plan.width();
     let (keys, rest) = split_keys(conditions, &|column| column < width, width);
     if let Some(found) = lookup_join(
@@ -329,18 +348,19 @@ fn join_next(
         &next.plan,
         &keys,
         &rest,
-    ) {
-        return found;
+        session,
+    )? {
+        return Ok(found);
     }
     if rows(&plan) >= rows(&next.plan) {
-        return Plan::Join(Arc::new(Join {
+        return Ok(Plan::Join(Arc::new(Join {
             kind: JoinKind::Inner,
             left: plan,
             right: next.plan,
             captures: None,
             keys,
             condition: Expression::all(rest),
-        }));
+        })));
     }
     // The smaller side is kept in memory, so it must be the right one.
     let swap = |column: usize| {
@@ -358,14 +378,14 @@ fn join_next(
     if let Some(condition) = &mut condition {
         condition.map_columns(&swap);
     }
-    Plan::Join(Arc::new(Join {
+    Ok(Plan::Join(Arc::new(Join {
         kind: JoinKind::Inner,
         left: next.plan,
         right: plan,
         captures: None,
         keys: keys.collect(),
         condition,
-    }))
+    })))
 }
 
 /// Returns a join that looks rows of a table up for each left row, if that is better than to read
@@ -377,10 +397,13 @@ fn lookup_join(
     right: &Plan,
     keys: &[(Expression, Expression)],
     rest: &[Expression],
-) -> Option<Plan> {
-    let (table, conditions) = table?;
+    session: &dyn Session,
+) -> Result<Option<Plan>, SqlError> {
+    let Some((table, conditions)) = table else {
+        return Ok(None);
+    };
     if keys.is_empty() {
-        return None;
+        return Ok(None);
     }
     let mut captures = Vec::new();
     let mut conditions = conditions.clone();
@@ -395,11 +418,11 @@ fn lookup_join(
         let operands = Box::new([right, outer]);
         conditions.push(Expression::Compare(Comparison::Equal, operands));
     }
-    let looked_up = push(table.clone(), conditions);
+    let looked_up = push(table.clone(), conditions, session)?;
     let (left_rows, found_rows) = (rows(left), rows(&looked_up));
     // A search costs about as much as to read some rows.
     let is_better = left_rows * (found_rows + 4.0) < rows(right);
-    is_better.then(|| {
+    Ok(is_better.then(|| {
         Plan::Join(Arc::new(Join {
             kind,
             left: left.clone(),
@@ -408,7 +431,7 @@ fn lookup_join(
             keys: Vec::new(),
             condition: Expression::all(rest.to_vec()),
         }))
-    })
+    }))
 }
 
 /// Makes an expression take outer values from the captures of a join.

@@ -41,7 +41,10 @@ pub(super) fn bind_erasure(
         erased_columns(&change)?
     };
     // This plan runs first, so it starts the `WITH` queries.
-    let versions = optimize_bounded(bind_versions(context, erase, table)?.with_ctes(ctes))?;
+    let versions = optimize_bounded(
+        bind_versions(context, erase, table)?.with_ctes(ctes),
+        context.binder.environment.session,
+    )?;
     Ok(BoundErasure {
         change,
         content,

@@ -19,6 +19,7 @@ use crate::query::{
     AssignmentTarget, Context, Cte, Plan, SYSTEM_COLUMN_COUNT, Scope, ScopeColumn, ScopeRelation,
     Values, optimize_bounded, optimize_expression, project_sets, table_columns,
 };
+use crate::session::Session;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::write::rules::{DefaultRule, TableRules};
 
@@ -106,8 +107,8 @@ pub(super) fn bind_insert(
             access.privileges |= Privileges::UPDATE;
         }
     }
-    fold_values(&rules, &columns, &plan)?;
-    let plan = optimize_bounded(plan.with_ctes(ctes))?;
+    fold_values(&rules, &columns, &plan, context.binder.environment.session)?;
+    let plan = optimize_bounded(plan.with_ctes(ctes), context.binder.environment.session)?;
     if conflict
         .as_ref()
         .is_some_and(|conflict: &BoundConflict| conflict.arbiters.is_empty())
@@ -132,10 +133,15 @@ pub(super) fn bind_insert(
 
 /// Evaluates the constant parts of defaults and values in the order of PostgreSQL, because a default
 /// that is out of range fails the statement, even if it inserts no row.
-fn fold_values(rules: &TableRules, columns: &[usize], plan: &Plan) -> Result<(), SqlError> {
+fn fold_values(
+    rules: &TableRules,
+    columns: &[usize],
+    plan: &Plan,
+    session: &dyn Session,
+) -> Result<(), SqlError> {
     let fold = |value: &Expression| match value {
         Expression::Constant(_) => Ok(()),
-        value => optimize_expression(&mut value.clone()),
+        value => optimize_expression(&mut value.clone(), session),
     };
     // The value of a column, or its default if that has to be used.
     let fold_column =
@@ -423,7 +429,7 @@ fn bind_conflict(
         .iter_mut()
         .chain(&mut new.values)
         .chain(&mut condition)
-        .try_for_each(optimize_expression)?;
+        .try_for_each(|value| optimize_expression(value, context.binder.environment.session))?;
     Ok(BoundConflict {
         arbiters,
         update: Some(ConflictUpdate {
@@ -487,7 +493,7 @@ fn find_arbiters(
             let message = "cannot use subquery in index expression";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        optimize_expression(&mut expression)?;
+        optimize_expression(&mut expression, binder.binder.environment.session)?;
         Ok(expression)
     };
     let wanted = target

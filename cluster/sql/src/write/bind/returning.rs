@@ -53,7 +53,7 @@ pub(super) fn bind_returning(
     let (mut expressions, mut columns) = (Vec::new(), Vec::new());
     for (value, column) in outputs.values.into_iter().zip(outputs.columns) {
         let mut value = binder.known(value)?;
-        optimize_expression(&mut value.expression)?;
+        optimize_expression(&mut value.expression, binder.binder.environment.session)?;
         expressions.push(value.expression);
         columns.push(OutputColumn {
             sql_type: value.sql_type,

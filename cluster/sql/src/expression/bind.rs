@@ -18,6 +18,7 @@ mod subquery;
 mod window;
 
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 
 use pyralog_parser::ast::{Expr, ExprKind, NamedWindow, SortBy};
 use pyralog_types::{SqlError, SqlState};
@@ -34,7 +35,7 @@ use super::{Call, CallTypes, CastContext, Expression, TypedExpression};
 use crate::catalog::{ObjectId, Privileges, SearchPath};
 use crate::position::Locate as _;
 use crate::privilege::{RelationAccess, Route};
-use crate::query::{PointInTime, ResolvedNames, Scope, SortKey};
+use crate::query::{Plan, PointInTime, ResolvedNames, Scope, SortKey};
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_step;
@@ -142,7 +143,9 @@ pub(crate) struct Collected {
     pub(crate) windows: Vec<WindowCall>,
     pub(crate) sets: Vec<SetCall>,
     /// Name of the column of the last scalar subquery.
-    pub(crate) subquery_column: Option<std::sync::Arc<str>>,
+    pub(crate) subquery_column: Option<Arc<str>>,
+    /// Subqueries so far, if the query has keys that they may equal.
+    pub(crate) subqueries: Option<Vec<(Expr, Arc<Plan>)>>,
     collations: Collations,
 }
 
@@ -279,7 +282,8 @@ impl ExpressionBinder<'_> {
     pub(crate) fn bind(&mut self, expr: &Expr) -> Result<TypedExpression, SqlError> {
         let binder = self.binder;
         let bound = binder.nested(|| self.derive_collation(|this| this.bind_inner(expr)));
-        let bound = bound.map_err(|error| error.find_in(expr).at(expr.position))?;
+        let mut bound = bound.map_err(|error| error.find_in(expr).at(expr.position))?;
+        self.share_plan(expr, &mut bound.expression);
         // Rows of rows double their fields with each subquery.
         binder.count(bound.sql_type.nested_field_count())?;
         Ok(bound)

@@ -33,6 +33,8 @@ pub(crate) struct ScopeRelation {
     pub(crate) schema: Option<Arc<str>>,
     pub(crate) columns: Vec<ScopeColumn>,
     pub(crate) table: Option<Arc<Table>>,
+    /// Names of the fields of a whole row, if an alias has renamed the columns of a table or view.
+    pub(crate) field_names: Vec<Arc<str>>,
     /// Column that is NULL only if an outer join found no row of the relation.
     pub(crate) presence: Option<usize>,
     /// Set for a function with a plain value, which the name of the relation means too.
@@ -131,6 +133,7 @@ impl ScopeRelation {
             schema: None,
             columns,
             table: None,
+            field_names: Vec::new(),
             presence: None,
             is_scalar: false,
         }
@@ -151,14 +154,8 @@ impl ScopeRelation {
             return self.columns[0].value.clone();
         }
         let columns = self.columns.iter().filter(|column| !column.is_system);
-        let fields = columns.clone().map(|column| Field {
-            // Aliases do not change the row type of a table.
-            name: match (&self.table, column.source) {
-                (Some(table), Some((_, position))) => {
-                    (&*table.columns[position.to_index()].name).into()
-                }
-                _ => Arc::clone(&column.name),
-            },
+        let fields = columns.clone().enumerate().map(|(index, column)| Field {
+            name: Arc::clone(self.field_names.get(index).unwrap_or(&column.name)),
             field_type: column.value.sql_type.clone(),
         });
         let row_type = SqlType::Row(fields.collect());

@@ -12,7 +12,31 @@ use crate::expression::{Expression, Operator, Subquery, SubqueryKind, TypedExpre
 use crate::query::{BoundQuery, Level, bind_subquery};
 use crate::sql_type::SqlType;
 
+/// Maximum number of subqueries of one query that are recognized when they appear again. Too low:
+/// `HAVING` cannot repeat a key of `GROUP BY`. Too high: the search takes quadratic time.
+const SHARED_COUNT_MAX: usize = 200;
+
 impl ExpressionBinder<'_> {
+    /// Gives a subquery the plan of an earlier one with the same syntax, which makes them equal.
+    pub(super) fn share_plan(&mut self, expr: &Expr, bound: &mut Expression) {
+        let (Some(known), Expression::Subquery(subquery)) = (&mut self.collected.subqueries, bound)
+        else {
+            return;
+        };
+        // A constant subquery is valid without being a key.
+        if subquery.is_volatile
+            || !subquery.captures.iter().any(Expression::has_columns)
+                && !matches!(subquery.kind, SubqueryKind::Quantified { .. })
+        {
+            return;
+        }
+        if let Some((_, plan)) = known.iter().find(|(syntax, _)| syntax == expr) {
+            subquery.plan = Arc::clone(plan);
+        } else if known.len() < SHARED_COUNT_MAX {
+            known.push((expr.clone(), Arc::clone(&subquery.plan)));
+        }
+    }
+
     /// Binds a query that may use the columns in scope. Returns it with the values that it uses.
     fn bind_query(&mut self, query: &Query) -> Result<(BoundQuery, Vec<Expression>), SqlError> {
         let level = Level::new(self.scope);

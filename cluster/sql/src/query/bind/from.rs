@@ -85,7 +85,10 @@ impl Factor {
         let name: Arc<str> = (&*alias.name).into();
         let relation = &mut self.relations[0];
         relation.name = Arc::clone(&name);
-        relation.schema = None;
+        if relation.schema.take().is_some() {
+            let renamed = relation.columns.iter().take(alias.columns.len());
+            relation.field_names = renamed.map(|column| Arc::clone(&column.name)).collect();
+        }
         relation.columns.clone_from(&self.columns);
         match &mut self.plan {
             Plan::Scan(scan) => Arc::make_mut(scan).alias = Some(name),

@@ -391,9 +391,14 @@ fn regroup(
                 columns.filter(|(_, column)| column.value.expression == Expression::Column(*index));
             let found = found.next();
             let name = found.map(|(relation, column)| format!("{relation}.{}", column.name));
+            let row = relations
+                .iter()
+                .find(|relation| relation.presence == Some(*index));
             let message = format!(
                 "column \"{}\" must appear in the GROUP BY clause or be used in an aggregate function",
-                name.unwrap_or_default()
+                row.map(|relation| format!("{}.*", relation.name))
+                    .or(name)
+                    .unwrap_or_default()
             );
             let error = SqlError::new(SqlState::GROUPING, message);
             Err(match found {

@@ -142,6 +142,7 @@ impl Context<'_> {
             ..self.empty_scope()
         };
         let mut collected = Collected::default();
+        collected.subqueries = (!select.group_by.is_empty()).then(Vec::new);
         let mut binder = ExpressionBinder {
             binder: self.binder,
             scope: &scope,

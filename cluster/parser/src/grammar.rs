@@ -206,7 +206,7 @@ fn cursor_offset(text: &str, cursor: c_int) -> Option<usize> {
 }
 
 fn classify(message: &str, is_lexical: bool) -> SqlError {
-    // The stack of the parser holds 10,000 symbols.
+    // The stack of the parser is full.
     if message.starts_with("memory exhausted") {
         return too_deep();
     }

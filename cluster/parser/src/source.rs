@@ -28,6 +28,8 @@ const TREE_BYTES_MAX: usize = 256 << 20;
 /// Maximum run of operator characters. Too low: valid operators are refused. Too high: the grammar takes
 /// quadratic time to divide it.
 const OPERATOR_BYTES_MAX: usize = 128;
+/// Number of symbols that the stack of the grammar holds.
+const GRAMMAR_STACK_MAX: usize = 10_000;
 /// Distance between the offsets whose positions are known.
 const CHECKPOINT_BYTES: usize = 128;
 
@@ -123,6 +125,7 @@ impl<'t> Source<'t> {
         Ok(source)
     }
 
+    /// Replaces tokens, and charges each the bytes that its nodes take in both trees.
     fn prepare(&mut self, usage: &Usage) -> Result<(), SqlError> {
         let mut scanner = tokens(self.original);
         let mut previous = Token {
@@ -130,7 +133,7 @@ impl<'t> Source<'t> {
             text: "",
             start: 0,
         };
-        let mut sign_count = 0;
+        let (mut sign_count, mut bracket_count) = (0, 0);
         while let Some(token) = scanner.next() {
             self.check_token(token)?;
             let is_continuation = token.kind == TokenKind::Continuation;
@@ -145,7 +148,12 @@ impl<'t> Source<'t> {
                     if scanner.has_escapes && !token.text.starts_with('$') {
                         self.prepare_escapes(token, usage)?;
                     }
-                    192
+                    // `N'…'` is a cast.
+                    if token.text.starts_with(['n', 'N']) {
+                        832
+                    } else {
+                        192
+                    }
                 }
                 // The grammar copies a number for each sign.
                 TokenKind::Number => 160 + token.text.len().saturating_mul(sign_count),
@@ -158,9 +166,11 @@ impl<'t> Source<'t> {
             } else if token.text != "(" {
                 sign_count = 0;
             }
-            self.depth_max += usize::from(
-                token.is_name() || token.kind == TokenKind::Operator || token.text == "[",
-            );
+            // A level has a name, an operator, or a bracket that waits on the stack of the grammar.
+            let is_bracket = matches!(token.text, "(" | "[") && bracket_count < GRAMMAR_STACK_MAX;
+            bracket_count += usize::from(is_bracket);
+            self.depth_max +=
+                usize::from(is_bracket || token.is_name() || token.kind == TokenKind::Operator);
             previous = token;
         }
         self.remove_comments(previous.end()..self.original.len(), " ");
@@ -203,7 +213,12 @@ impl<'t> Source<'t> {
         buffer.make_ascii_lowercase();
         match &buffer[..length] {
             b"select" | b"table" | b"values" | b"union" | b"intersect" | b"except" => return 1_280,
-            b"null" | b"true" | b"false" | b"default" => return 160,
+            b"null" | b"true" | b"false" | b"default"
+                if previous.kind == TokenKind::Punctuation =>
+            {
+                return 160;
+            }
+            b"char" | b"character" | b"nchar" | b"bit" => return 768,
             // The grammar counts the characters before these words, for a warning.
             b"temp" | b"temporary" if previous.is("global") => return 384 + token.start,
             b"of" => self.has_extensions |= previous.is("as"),

@@ -160,6 +160,7 @@ fn expensive_texts_are_refused_before_parsing() {
     for text in [
         format!("select {}1", "(table t),".repeat(200_000)),
         format!("select {}{}", "- ".repeat(5_000), "9".repeat(100_000)),
+        format!("select {}1", "n'',".repeat(400_000)),
         "select into global temp t union ".repeat(10_000),
     ] {
         assert_eq!(error(&text), "54001 0 statement is too long");

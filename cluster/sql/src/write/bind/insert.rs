@@ -1,5 +1,6 @@
 //! `INSERT` with `ON CONFLICT`.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use pyralog_parser::ast::{
@@ -13,7 +14,7 @@ use super::returning::{BoundReturning, bind_inserted, has_subquery};
 use super::{Bound, BoundCommand, default_marker, find_column, find_located, generated_error};
 use crate::catalog::{ConstraintKind, Generation, Name, Privileges, RowKey, Table};
 use crate::expression::bind::Clause;
-use crate::expression::{Expression, ExpressionBinder, TypedExpression};
+use crate::expression::{Comparison, Expression, ExpressionBinder, TypedExpression};
 use crate::position::Locate as _;
 use crate::query::{
     AssignmentTarget, Context, Cte, Plan, SYSTEM_COLUMN_COUNT, Scope, ScopeColumn, ScopeRelation,
@@ -524,7 +525,7 @@ fn find_arbiters(
     Ok(arbiters)
 }
 
-/// Reports whether a condition follows from another by their `AND` and `OR`.
+/// Reports whether a condition follows from another by their `AND`, `OR` and comparisons.
 fn implies(given: &Expression, needed: &Expression) -> bool {
     match (given, needed) {
         (_, Expression::And(parts)) => parts.iter().all(|part| implies(given, part)),
@@ -532,6 +533,48 @@ fn implies(given: &Expression, needed: &Expression) -> bool {
         _ if given == needed => true,
         (_, Expression::Or(parts)) if parts.contains(given) => true,
         (Expression::And(parts), _) => parts.iter().any(|part| implies(part, needed)),
-        _ => false,
+        (_, Expression::Or(parts)) => parts.iter().any(|part| implies(given, part)),
+        (Expression::Compare(_, operands), Expression::Not(test)) => {
+            matches!(&**test, Expression::IsNull(value) if operands.contains(value))
+        }
+        _ => ConstantTest::of(given)
+            .zip(ConstantTest::of(needed))
+            .is_some_and(|(given, needed)| given.implies(&needed)),
+    }
+}
+
+/// Comparison of a value with a constant that is not NULL.
+struct ConstantTest<'a> {
+    value: &'a Expression,
+    comparison: Comparison,
+    constant: &'a Datum,
+}
+
+impl<'a> ConstantTest<'a> {
+    fn of(condition: &'a Expression) -> Option<Self> {
+        let Expression::Compare(comparison, operands) = condition else {
+            return None;
+        };
+        let (value, comparison, constant) = match &**operands {
+            [value, Expression::Constant(constant)] => (value, *comparison, constant),
+            [Expression::Constant(constant), value] => (value, comparison.reversed(), constant),
+            _ => return None,
+        };
+        (!constant.is_null()).then_some(Self {
+            value,
+            comparison,
+            constant,
+        })
+    }
+
+    fn implies(&self, needed: &Self) -> bool {
+        self.value == needed.value
+            && match self.constant.cmp(needed.constant) {
+                Ordering::Equal => [Ordering::Less, Ordering::Equal, Ordering::Greater]
+                    .into_iter()
+                    .all(|order| !self.comparison.holds(order) || needed.comparison.holds(order)),
+                // No value may pass that lies towards the other constant.
+                side => !self.comparison.holds(side.reverse()) && needed.comparison.holds(side),
+            }
     }
 }

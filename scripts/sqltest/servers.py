@@ -86,7 +86,7 @@ def postgres():
             shutil.chown(folder, "postgres")
             options["user"] = "postgres"
         initdb = [POSTGRES_PROGRAMS / "initdb", "data", "--username=postgres", "--auth=trust", "--no-sync"]
-        initdb += ["--encoding=UTF8", "--locale=C", "--lc-ctype=C.UTF-8"]
+        initdb += ["--encoding=UTF8", "--locale=C"]
         subprocess.run(initdb, check=True, stdout=subprocess.DEVNULL, **options)
         with socket.create_server(("127.0.0.1", 0)) as unused:
             port = unused.getsockname()[1]

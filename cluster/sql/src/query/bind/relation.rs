@@ -282,5 +282,9 @@ fn virtual_columns(relation: &VirtualRelation) -> Vec<ScopeColumn> {
         value: TypedExpression::new(Expression::Constant(Datum::Int8(0)), SqlType::Xid),
         ..table_id.clone()
     };
-    columns.chain([table_id, transaction]).collect()
+    let mut columns: Vec<_> = columns.chain([table_id]).collect();
+    if columns.iter().all(|column| column.name != transaction.name) {
+        columns.push(transaction);
+    }
+    columns
 }

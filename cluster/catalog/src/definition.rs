@@ -1,5 +1,7 @@
 //! Texts of definitions: `pg_get_indexdef`, `pg_get_constraintdef` and similar functions.
 
+use pyralog_parser::ast::ExprKind;
+use pyralog_parser::parse_expression;
 use pyralog_sql::Environment;
 use pyralog_sql::catalog::{
     Catalog, ColumnPosition, Constraint, ConstraintKind, Deferral, IndexTerm, ObjectId, ObjectName,
@@ -126,14 +128,17 @@ fn index_term(
         IndexTerm::Column(column) => column_list(index.table, &[*column]),
         IndexTerm::Expression(text, _) => {
             let text = deparse_expression(text, Some(index.table), is_pretty, environment);
-            let name = text.find(|next: char| !next.is_ascii_alphanumeric() && next != '_');
-            let is_call = name.is_some_and(|end| end > 0 && text[end..].starts_with('('));
-            // Other expressions have parentheses already, unless the text is pretty.
-            if is_call && text.ends_with(')') || text.starts_with('(') {
-                text
-            } else {
-                format!("({text})")
-            }
+            let is_call = parse_expression(&text).is_ok_and(|expr| {
+                matches!(
+                    expr.kind,
+                    ExprKind::Function(_)
+                        | ExprKind::Coalesce(_)
+                        | ExprKind::Greatest(_)
+                        | ExprKind::Least(_)
+                        | ExprKind::NullIf(..)
+                )
+            });
+            if is_call { text } else { format!("({text})") }
         }
     }
 }

@@ -39,6 +39,7 @@ mod role;
 mod rows;
 mod sequence;
 mod text;
+mod time_literal;
 mod tuning;
 mod view;
 

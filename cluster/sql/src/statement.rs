@@ -148,6 +148,18 @@ fn prepare(
         Node::Session(command) => prepare_command(command, parameters, environment)?,
         Node::Maintenance(statement) => StatementPlan::Maintenance(statement.clone()),
         Node::Definition(definition) => {
+            let text = syntax.text.as_deref().filter(|text| text.contains('$'));
+            if let Some((name, _)) = text.and_then(pyralog_parser::find_parameter) {
+                return Err(match **definition {
+                    Definition::CreateTableAs(_) => {
+                        SqlError::unsupported("a parameter in CREATE TABLE AS")
+                    }
+                    _ => SqlError::new(
+                        SqlState::UNDEFINED_PARAMETER,
+                        format!("there is no parameter {name}"),
+                    ),
+                });
+            }
             StatementPlan::Definition(definition.clone(), syntax.depth, syntax.text.clone())
         }
     };

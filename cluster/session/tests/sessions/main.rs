@@ -7,6 +7,7 @@ mod archive;
 mod chain;
 mod clients;
 mod concurrency;
+mod definitions;
 mod engines;
 mod erasure;
 mod errors;

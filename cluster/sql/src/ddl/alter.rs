@@ -24,6 +24,9 @@ pub(super) type ValueChange<'c> =
     &'c mut dyn FnMut(&Writer<'_>, &[Datum]) -> Result<Datum, SqlError>;
 
 pub(super) fn unknown_column(table: &Table, column: &Name) -> SqlError {
+    if check_column_name(column).is_err() {
+        return SqlError::unsupported(format!("the system column \"{column}\" in this statement"));
+    }
     let message = format!(
         "column \"{column}\" of relation \"{}\" does not exist",
         table.name
@@ -183,7 +186,7 @@ impl Change<'_> {
                 let found = table.find_column(name).map(|(position, _)| position);
                 let Some(position) = found else {
                     let error = unknown_column(&table, name);
-                    if *is_optional {
+                    if *is_optional && error.state() == SqlState::UNDEFINED_COLUMN {
                         self.notice(format!("{}, skipping", error.message()));
                         return Ok(());
                     }

@@ -1,15 +1,15 @@
 //! Constraints of tables.
 
-use pyralog_parser::ast::{ConstraintRule, ConstraintSyntax, ReferenceSyntax};
+use pyralog_parser::ast::{ConstraintRule, ConstraintSyntax, Expr, ReferenceSyntax};
 use pyralog_parser::parse_expression;
 use pyralog_types::{ColumnOrder, SqlError, SqlState};
 
 use super::change::Change;
 use super::column::{check_plain_columns, has_subquery};
 use super::describe::index_column_names;
-use super::index::{NewIndex, check_key, included_columns, plain_columns};
+use super::index::{NewIndex, check_column_count, included_columns, plain_columns};
 use super::name::{constraint_name, relation_name};
-use super::text::{column_names, expression_text};
+use super::text::{column_names, condition_text};
 use super::tuning::check_index_tuning;
 use crate::catalog::{
     ColumnPosition, Constraint, ConstraintKind, Deferral, ForeignKey, Generation, IndexTerm, Name,
@@ -111,31 +111,7 @@ impl Change<'_> {
                 }
                 constraint_using_index(table, syntax, index, *is_primary)?
             }
-            ConstraintRule::Check(condition) => {
-                let text = expression_text(condition, &own);
-                let bound = self.bind_over(table, &text);
-                let bound = bound.map_err(|error| error.at_expression(condition))?;
-                if *bound.sql_type() != SqlType::Bool {
-                    let message = format!(
-                        "argument of CHECK must be type boolean, not type {}",
-                        bound.sql_type()
-                    );
-                    return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-                }
-                if has_subquery(&bound.into_expression()) {
-                    let message = "cannot use subquery in check constraint";
-                    return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-                }
-                let columns = column_names(condition);
-                let columns: Vec<_> = columns.iter().map(String::as_str).collect();
-                let columns = if columns.len() == 1 {
-                    columns
-                } else {
-                    Vec::new()
-                };
-                let name = self.free_name(table, syntax, &columns, "check");
-                (name, ConstraintKind::Check(self.to_stored(&text, table)?))
-            }
+            ConstraintRule::Check(condition) => self.check_constraint(table, syntax, condition)?,
             ConstraintRule::ForeignKey(columns, reference) => {
                 let columns = reference_columns(table, columns)?;
                 let names = names_of(table, &columns);
@@ -153,6 +129,37 @@ impl Change<'_> {
             is_validated: syntax.is_validated,
         });
         Ok(id)
+    }
+
+    fn check_constraint(
+        &self,
+        table: &Table,
+        syntax: &ConstraintSyntax,
+        condition: &Expr,
+    ) -> Result<(Name, ConstraintKind), SqlError> {
+        let text = condition_text(condition, &table.name);
+        let bound = self.bind_over(table, &text);
+        let bound = bound.map_err(|error| error.at_expression(condition))?;
+        if *bound.sql_type() != SqlType::Bool {
+            let message = format!(
+                "argument of CHECK must be type boolean, not type {}",
+                bound.sql_type()
+            );
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        if has_subquery(&bound.into_expression()) {
+            let message = "cannot use subquery in check constraint";
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        let columns = column_names(condition);
+        let columns: Vec<_> = columns.iter().map(String::as_str).collect();
+        let columns = if columns.len() == 1 {
+            columns
+        } else {
+            Vec::new()
+        };
+        let name = self.free_name(table, syntax, &columns, "check");
+        Ok((name, ConstraintKind::Check(self.to_stored(&text, table)?)))
     }
 
     /// Returns the name of a constraint without index.
@@ -204,7 +211,7 @@ impl Change<'_> {
         let index = if let Some(new) = index {
             Some(self.push_index(table, new, plain_columns(&columns), None)?)
         } else {
-            check_key(table, &plain_columns(&columns), &[])?;
+            check_column_count(columns.len())?;
             table.key = RowKey::Columns(columns.clone());
             None
         };

@@ -10,7 +10,8 @@ use pyralog_types::{EnumError, EnumType, SqlError, SqlState, Text};
 
 use super::change::Change;
 use super::column::next_position;
-use super::tuning::check_table_tuning;
+use super::time_literal::fix_view_times;
+use super::tuning::{check_index_tuning, check_table_tuning};
 use super::view::stored_query;
 use crate::catalog::{
     Column, Generation, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath, SqlSchema,
@@ -211,6 +212,7 @@ impl Change<'_> {
         self.check_owner(table.id)?;
         self.check_create(table.schema)?;
         self.is_temporary = table.id.is_temporary();
+        check_index_tuning(&syntax.tuning)?;
         if let Some(name) = &syntax.name
             && self.relation_exists(table.schema, name, syntax.is_optional)?
         {
@@ -290,26 +292,7 @@ impl Change<'_> {
             columns.push(name);
         }
         if let Some(view) = &existing {
-            let error = |message: String| SqlError::new(SqlState::TABLE_DEFINITION, message);
-            if columns.len() < view.columns.len() {
-                return Err(error("cannot drop columns from view".to_owned()));
-            }
-            let old = prepare_view(view, &environment)?;
-            for (index, (old_name, name)) in view.columns.iter().zip(&columns).enumerate() {
-                if old_name != name {
-                    let message =
-                        format!("cannot change name of view column \"{old_name}\" to \"{name}\"");
-                    return Err(error(message));
-                }
-                let (old, new) = (&old.columns()[index], &prepared.columns()[index]);
-                if old.type_name() != new.type_name() {
-                    return Err(error(format!(
-                        "cannot change data type of view column \"{name}\" from {} to {}",
-                        old.type_name(),
-                        new.type_name()
-                    )));
-                }
-            }
+            check_replacement(view, &columns, &prepared, &environment)?;
         }
         let id = match &existing {
             Some(view) => view.id,
@@ -324,6 +307,7 @@ impl Change<'_> {
             search_path,
             options,
         };
+        let view = fix_view_times(view, &self.environment())?;
         self.put_relation(view.into())
     }
 
@@ -406,6 +390,9 @@ fn merge_constraints(
 
 /// Returns an error for the names of schemas that only the system has.
 pub(super) fn check_schema_name(name: &Name) -> Result<(), SqlError> {
+    if **name == *"information_schema" {
+        return Err(crate::catalog::CatalogError::DuplicateSchema(name.clone()).into());
+    }
     if !name.starts_with("pg_") {
         return Ok(());
     }
@@ -444,6 +431,35 @@ fn check_names(table: &Table) -> Result<(), SqlError> {
         {
             let message = format!("column \"{}\" specified more than once", column.name);
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the new query of a view keeps the names and types of its columns.
+fn check_replacement(
+    view: &View,
+    columns: &[Name],
+    prepared: &crate::query::Prepared,
+    environment: &crate::Environment<'_>,
+) -> Result<(), SqlError> {
+    let error = |message: String| SqlError::new(SqlState::TABLE_DEFINITION, message);
+    if columns.len() < view.columns.len() {
+        return Err(error("cannot drop columns from view".to_owned()));
+    }
+    let old = prepare_view(view, environment)?;
+    for (index, (old_name, name)) in view.columns.iter().zip(columns).enumerate() {
+        if old_name != name {
+            let message = format!("cannot change name of view column \"{old_name}\" to \"{name}\"");
+            return Err(error(message));
+        }
+        let (old, new) = (&old.columns()[index], &prepared.columns()[index]);
+        if old.type_name() != new.type_name() {
+            return Err(error(format!(
+                "cannot change data type of view column \"{name}\" from {} to {}",
+                old.type_name(),
+                new.type_name()
+            )));
         }
     }
     Ok(())

@@ -8,8 +8,8 @@ use super::change::Change;
 use super::column::{check_column_collation, check_plain_columns, has_subquery};
 use super::describe::index_column_names;
 use super::name::relation_name;
-use super::text::expression_text;
-use super::tuning::{check_index_method, check_index_tuning, check_operator_class};
+use super::text::{condition_text, expression_text};
+use super::tuning::{check_index_method, check_operator_class};
 use crate::catalog::{ColumnPosition, Index, IndexColumn, IndexTerm, Name, ObjectId, Table};
 use crate::position::Locate as _;
 use crate::query::BoundExpression;
@@ -35,7 +35,7 @@ impl Change<'_> {
         columns: Vec<IndexColumn>,
         predicate: Option<String>,
     ) -> Result<ObjectId, SqlError> {
-        check_key(table, &columns, &new.included)?;
+        check_column_count(columns.len() + new.included.len())?;
         let id = self.allocate_id()?;
         table.indexes.push(Index {
             id,
@@ -90,7 +90,7 @@ impl Change<'_> {
         Ok(IndexColumn { term, order })
     }
 
-    /// Checks the keys of a table after a column has got another type, and updates the types of their expressions.
+    /// Checks the expressions of indexes after a column has got another type, and updates their types.
     pub(super) fn retype_indexes(&self, table: &mut Table) -> Result<(), SqlError> {
         let mut indexes = table.indexes.clone();
         for index in &mut indexes {
@@ -107,14 +107,9 @@ impl Change<'_> {
                     column.term = self.index_column(table, &syntax)?.term;
                 }
             }
-            check_key(table, &index.columns, &index.included)?;
         }
         table.indexes = indexes;
-        check_key(
-            table,
-            &plain_columns(table.primary_key().unwrap_or_default()),
-            &[],
-        )
+        Ok(())
     }
 
     /// Adds the index of `CREATE INDEX` to a table.
@@ -124,7 +119,7 @@ impl Change<'_> {
         syntax: &CreateIndex,
     ) -> Result<ObjectId, SqlError> {
         check_index_method(syntax)?;
-        check_index_tuning(&syntax.tuning)?;
+
         let included = included_columns(table, &syntax.included)?;
         let columns = syntax
             .columns
@@ -134,7 +129,7 @@ impl Change<'_> {
         let predicate = match &syntax.predicate {
             None => None,
             Some(predicate) => {
-                let text = expression_text(predicate, &table.name);
+                let text = condition_text(predicate, &table.name);
                 let bound = self.bind_over(table, &text);
                 let bound = bound.map_err(|error| error.at_expression(predicate))?;
                 if *bound.sql_type() != SqlType::Bool {
@@ -201,24 +196,11 @@ pub(super) fn included_columns(
     columns.collect()
 }
 
-/// Checks that columns can form the key of an index or of the rows.
-pub(super) fn check_key(
-    table: &Table,
-    columns: &[IndexColumn],
-    included: &[ColumnPosition],
-) -> Result<(), SqlError> {
-    if columns.len() + included.len() > COLUMN_COUNT_MAX {
+/// Checks the number of columns in an index or in the key of the rows.
+pub(super) fn check_column_count(count: usize) -> Result<(), SqlError> {
+    if count > COLUMN_COUNT_MAX {
         let message = format!("cannot use more than {COLUMN_COUNT_MAX} columns in an index");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
-    }
-    for column in columns {
-        let column_type = term_type(table, &column.term);
-        if SqlType::from(column_type).check_ordering().is_err() {
-            let message = format!(
-                "data type {column_type} has no default operator class for access method \"btree\""
-            );
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-        }
     }
     Ok(())
 }

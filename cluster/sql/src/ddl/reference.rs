@@ -11,6 +11,7 @@ use pyralog_parser::{parse_expression, parse_query, quote_identifier};
 use pyralog_types::{SqlError, SqlState};
 
 use super::change::Change;
+use super::time_literal::fix_expression_times;
 use super::view::set_name;
 use crate::catalog::{
     Catalog, ConstraintKind, Generation, IndexTerm, Name, ObjectId, ObjectName, Relation,
@@ -18,6 +19,7 @@ use crate::catalog::{
 };
 use crate::expression::parse_object_name;
 use crate::query::history_table_mut;
+use crate::session::Environment;
 use crate::sql_type::{NamedType, resolve_type_name};
 
 /// Catalogue and search path in which a text finds its objects.
@@ -207,7 +209,11 @@ impl Change<'_> {
             );
             return Err(SqlError::new(SqlState::TABLE_DEFINITION, message));
         }
-        Ok(text)
+        let environment = Environment {
+            search_path: &to.path,
+            ..self.environment()
+        };
+        fix_expression_times(text, table, &environment)
     }
 
     /// Returns an expression of a table in a form that holds in the statement.

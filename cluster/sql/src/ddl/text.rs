@@ -11,12 +11,12 @@ use crate::catalog::{Catalog, Column, Name, SearchPath};
 use crate::expression::Expression;
 use crate::sql_type::{SqlType, TypeModifier};
 
-/// Visitor that calls a function for each reference to a column, with the parts of its name.
+/// Visitor that calls a function for each reference to a column or row, with the parts of its name.
 struct ColumnVisitor<F>(F);
 
 impl<F: FnMut(&mut Vec<Name>)> VisitMut for ColumnVisitor<F> {
     fn visit_expr(&mut self, expr: &mut Expr) {
-        if let ExprKind::Column(parts) = &mut expr.kind {
+        if let ExprKind::Column(parts) | ExprKind::Wildcard(parts) = &mut expr.kind {
             (self.0)(parts);
         }
         walk_expr_mut(self, expr);
@@ -40,6 +40,14 @@ pub(super) fn expression_text(expr: &Expr, table: &str) -> String {
         }
     });
     expr.to_string()
+}
+
+/// Returns the text of a condition, in which a literal without a type is a Boolean value.
+pub(super) fn condition_text(expr: &Expr, table: &str) -> String {
+    match expr.kind {
+        ExprKind::Literal(Literal::Null | Literal::String(_)) => format!("{expr}::boolean"),
+        _ => expression_text(expr, table),
+    }
 }
 
 /// Returns the text of a default; `None` for NULL, which needs none. `bound` is the expression after

@@ -4,6 +4,11 @@ use pyralog_types::{Datum, SqlError};
 
 use super::{Expression, SubqueryKind, Volatility};
 
+fn has_fixed_text(sql_type: &crate::SqlType) -> bool {
+    use crate::SqlType::{Bool, Int2, Int4, Int8, Numeric, Text, Uuid};
+    matches!(sql_type, Bool | Int2 | Int4 | Int8 | Numeric | Text | Uuid)
+}
+
 impl Expression {
     /// Passes each direct part to `visit`. The plan of a subquery is not a part: it sees the row
     /// only through its captures.
@@ -178,6 +183,13 @@ impl Expression {
 
     pub(crate) fn own_volatility(&self) -> Volatility {
         match self {
+            // `||` is stable only because the text of some types depends on settings.
+            Self::Call(call)
+                if call.function.name == "||"
+                    && call.types.arguments.iter().all(has_fixed_text) =>
+            {
+                Volatility::Immutable
+            }
             Self::Call(call) => call.function.volatility,
             Self::Subquery(subquery) if subquery.is_volatile => Volatility::Volatile,
             Self::Quantified(quantified) => match &quantified.operator {

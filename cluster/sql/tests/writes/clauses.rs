@@ -75,3 +75,13 @@ fn select_into_and_recursive_views_define_relations() {
          23514 alter table u add check (n < 3)",
     );
 }
+
+#[test]
+fn stored_expressions_are_typed_as_in_postgresql() {
+    check(
+        "00000 create index on t ((a || 'x'))
+         42P02 create table u (a int default $1)
+         00000 create table u (a int check ('f'))
+         23514 insert into u values (1)",
+    );
+}

@@ -182,7 +182,7 @@ pub(crate) fn parse_text(
         }
         SqlType::Unknown | SqlType::PgNodeTree | SqlType::Void => Datum::Text(parse_plain(text)?),
         SqlType::Name => Datum::Text(parse_plain(&text[..text.floor_char_boundary(63)])?),
-        SqlType::CharByte => char_datum(char_byte(text)),
+        SqlType::CharByte => char_datum(char_byte(text))?,
         SqlType::Json => {
             Jsonb::check_syntax(text)?;
             Datum::Text(parse_plain(text)?)
@@ -241,12 +241,13 @@ fn char_byte(text: &str) -> u8 {
 }
 
 /// Returns a `"char"`, which is kept in its text form.
-fn char_datum(byte: u8) -> Datum {
-    Datum::Text(new_text(&match byte {
+fn char_datum(byte: u8) -> Result<Datum, SqlError> {
+    Ok(Datum::Text(new_text(&match byte {
         0 => String::new(),
-        0x80.. => format!("\\{byte:03o}"),
+        // Their text forms would not sort like the bytes.
+        0x80.. => return Err(SqlError::unsupported("a \"char\" outside of ASCII")),
         _ => char::from(byte).to_string(),
-    }))
+    })))
 }
 
 fn parse_oid(text: &str) -> Result<Datum, SqlError> {
@@ -372,7 +373,7 @@ fn to_text(
         }
         Datum::Int4(number) if *to == SqlType::CharByte => {
             let byte = i8::try_from(*number).map_err(|_| SqlError::out_of_range("\"char\""))?;
-            return Ok(char_datum(byte.cast_unsigned()));
+            return char_datum(byte.cast_unsigned());
         }
         _ => new_text(&output_text(datum, from, environment)?),
     };
@@ -381,7 +382,7 @@ fn to_text(
         SqlType::Name if text.len() > 63 => {
             Datum::Text(new_text(&text[..text.floor_char_boundary(63)]))
         }
-        SqlType::CharByte => char_datum(char_byte(&text)),
+        SqlType::CharByte => char_datum(char_byte(&text))?,
         _ => Datum::Text(text),
     })
 }

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use pyralog_parser::ast::{FromItem, FromSource, LockingClause, Query, QueryBody, Select};
+use pyralog_parser::ast::{
+    FromItem, FromSource, JoinCondition, LockingClause, Query, QueryBody, Select,
+};
 use pyralog_types::{SqlError, SqlState};
 
 use super::{BoundQuery, Context};
@@ -215,6 +217,10 @@ fn item_name(item: &FromItem) -> Option<&Name> {
     match (&item.alias, &item.source) {
         (Some(alias), _) => Some(&alias.name),
         (None, FromSource::Relation { name, .. }) => Some(&name.name),
+        (None, FromSource::Join(join)) => match &join.condition {
+            JoinCondition::Using { alias, .. } => alias.as_ref(),
+            _ => None,
+        },
         (None, _) => None,
     }
 }

@@ -20,49 +20,6 @@ use crate::Server;
 /// Statement with its SQLSTATE and position.
 type Case = (String, String, Option<u32>);
 
-/// Statements with other answers than those of `PostgreSQL`, and the reasons.
-const EXCEPTIONS: &[(&str, &str)] = &[
-    (
-        "select id from orders order id",
-        "the position is that of the clause",
-    ),
-    (
-        "select 1 from orders group",
-        "the position is that of the clause",
-    ),
-    (
-        "insert into orders valus (1)",
-        "the word is taken for an alias",
-    ),
-    (
-        "select $$abc",
-        "the position is that of the end of the text",
-    ),
-    (
-        "select 'é', selec 'ü' x y",
-        "the position is one word earlier",
-    ),
-    (
-        "insert into orders values (1) on conflict (nope) do nothing",
-        "the position is that of the name, not of the parenthesis",
-    ),
-    (
-        "select true::date",
-        "the position is that of the value, not of the operator",
-    ),
-    (
-        "select id from orders where (id, total) = (1, 2, 3)",
-        "the position is that of the first row, not of the operator",
-    ),
-    (
-        "select id from orders where id = (select id, total from orders)",
-        "the position is that of the query, not of the parenthesis",
-    ),
-];
-
-/// Least share of the statements that must agree, in percent.
-const AGREEMENT_MIN: usize = 90;
-
 /// Returns the schema and the cases.
 fn read() -> (String, Vec<Case>) {
     let mut lines = include_str!("../../testdata/errors.jsonl").lines();
@@ -93,10 +50,7 @@ async fn errors_have_the_positions_of_postgresql() {
     let mut differences = Vec::new();
     for expected in &cases {
         let found = ask(&client, &expected.0).await;
-        let exception = EXCEPTIONS.iter().find(|(sql, _)| *sql == expected.0);
-        if let Some((sql, reason)) = exception {
-            assert_ne!(found, *expected, "no longer an exception: {sql} ({reason})");
-        } else if found != *expected {
+        if found != *expected {
             differences.push(format!("expected {expected:?}\n   found {found:?}"));
         }
     }
@@ -107,7 +61,6 @@ async fn errors_have_the_positions_of_postgresql() {
         cases.len(),
         differences.join("\n")
     );
-    assert!(EXCEPTIONS.len() * 100 <= cases.len() * (100 - AGREEMENT_MIN));
     server.stop().await;
 }
 

@@ -99,23 +99,30 @@ class Lockstep:
         """Yields the result of each statement."""
         script, seen = Script(self.suite / "sql" / f"{name}.sql", self.suite), Counter()
         self.reconnect()
-        for line, sql, source, is_ordered, prefix in script:
-            if sql is None:
+        # \gset gives each server its own values, such as ids; those of the reference stand in after a refusal.
+        variables = [{}, {}]
+        for line, tokens, is_ordered, prefix in script:
+            if tokens is None:
                 self.reconnect()
                 continue
+            sql, data, target = self.redirect_copy(script.text_of(tokens, {}))
             if LIBRARY in sql:
                 continue
-            sql, data, target = self.redirect_copy(sql)
             reference, inputs = self.run_reference(script, sql, data)
             start = time.monotonic()
-            expected, actual = self.run_both(sql, inputs, is_valid=not reference.state)
+            texts = [self.redirect_copy(script.text_of(tokens, own))[0] if own else sql for own in variables]
+            expected, actual = self.run_both(*texts, inputs, is_valid=not reference.state)
             if actual.state and name == "test_setup":
-                expected, actual = self.run_both(re.sub(r"(\w\s+)name\b", r"\1text", sql), inputs, is_valid=True)
+                text = re.sub(r"(\w\s+)name\b", r"\1text", sql)
+                expected, actual = self.run_both(text, text, inputs, is_valid=True)
             if target:
                 self.files[target] = "".join(row[0] for row in reference.rows)
-            if prefix is not None and len(reference.rows) == 1:
-                for (column, _), value in zip(reference.columns, reference.rows[0]):
-                    script.variables[prefix + column] = value
+            if prefix is not None:
+                answers = [reference] * 2 if actual.state else [actual, expected]
+                for own, answer in zip([script.variables, *variables], [reference, *answers]):
+                    for row in answer.rows[:1]:
+                        own |= {prefix + column: value for (column, _), value in zip(answer.columns, row)}
+            source = "".join(tokens)
             seen[source] += 1
             is_explain = sql.lower().startswith("explain")
             is_valid = not reference.state and not is_explain
@@ -157,7 +164,7 @@ class Lockstep:
 
         return self.reference.run(sql, take_input), inputs
 
-    def run_both(self, sql, inputs, is_valid):
+    def run_both(self, sql, twin_sql, inputs, is_valid):
         """Returns the answers of the twin and of Pyralog, and leaves both in the same state."""
         pair = (self.subject, self.twin)
         is_control = bool(CONTROL.search(sql)) and "$" not in sql
@@ -168,9 +175,9 @@ class Lockstep:
         if actual.state in (UNSUPPORTED, *FAILURES):
             expected = Answer("skipped")
         elif actual.state and not is_control and self.twin.status == b"I":
-            expected = self.probe_twin(sql, inputs)
+            expected = self.probe_twin(twin_sql, inputs)
         else:
-            expected = self.twin.run(sql, replay(inputs))
+            expected = self.twin.run(twin_sql, replay(inputs))
         for client, answer in zip(pair * has_savepoint, (actual, expected)):
             client.run(("ROLLBACK TO lockstep;" if actual.state or answer.state else "") + "RELEASE lockstep")
         if (self.subject.status, self.twin.status) == (b"E", b"T"):

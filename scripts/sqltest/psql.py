@@ -23,8 +23,11 @@ class Script:
         self.variables |= {"libdir": LIBRARY, "dlsuffix": ""}
         self.conditions = []
 
-    def expand(self, token):
-        value = self.variables.get(token[1:].strip("'\"")) if token[0] == ":" else None
+    def text_of(self, tokens, overrides):
+        return "".join(self.expand(token, overrides) for token in tokens).strip()
+
+    def expand(self, token, overrides):
+        value = (self.variables | overrides).get(token[1:].strip("'\"")) if token[0] == ":" else None
         if value is None:
             return token
         quote = token[1] if token[1] in "'\"" else ""
@@ -46,7 +49,7 @@ class Script:
                 return
 
     def follow(self, name, words):
-        values = [self.expand(word).strip("'") for word in words]
+        values = [self.expand(word, {}).strip("'") for word in words]
         if name == "if":
             self.conditions.append(values[:1] in (["t"], ["true"], ["on"], ["1"]))
         elif name == "else" and self.conditions:
@@ -61,7 +64,7 @@ class Script:
             self.take_copy_data()
 
     def __iter__(self):
-        """Yields line, text (None for \\c), text with variables, whether rows are ordered, and the prefix of \\gset."""
+        """Yields line, tokens (None for \\c), whether rows are ordered, and the prefix of \\gset."""
         parts, outer, depth, blocks, line = [], [], 0, 0, 0
         while match := TOKEN.match(self.text, self.at):
             token, self.at, prefix = match[0], match.end(), None
@@ -74,7 +77,7 @@ class Script:
                 name, *words = re.findall(r":?'[^']*'|\S+", token[1:]) or [""]
                 self.follow(name, words)
                 if name in ("c", "connect"):
-                    yield line, None, None, False, None
+                    yield line, None, False, None
                 if name not in ("g", "gx", "gset", "gexec", "gdesc", "crosstabview", "."):
                     continue
                 if name == ".":
@@ -91,5 +94,5 @@ class Script:
                         blocks += {"atomic": 1, "case": 1, "end": -1}.get(outer[-1], 0)
                 continue
             if parts and all(self.conditions):
-                yield line, "".join(map(self.expand, parts)).strip(), "".join(parts), "order" in outer, prefix
+                yield line, parts, "order" in outer, prefix
             parts, outer, depth, blocks = [], [], 0, 0

@@ -54,6 +54,7 @@ def statements():
         "small writes": "INSERT INTO u SELECT g FROM generate_series(1, 200000) g",
         "large writes": "INSERT INTO u SELECT repeat('a', 500000 + g) FROM generate_series(1, 100) g",
         "cursor": f"BEGIN; DECLARE c CURSOR FOR SELECT g FROM {series}; FETCH ALL c",
+        "names": "SELECT has_table_privilege(repeat('a.', 7000000), 'select')",
         "constants": "SELECT " + times(1500, "exp(5000.#)"),
         "long list": "SELECT 1 IN (" + "1," * 7_000_000 + "1)",
         "long values": "SELECT count(*) FROM (VALUES " + times(50_000, "(#)") + ") v",

@@ -23,6 +23,8 @@ use crate::sql_type::{Category, SqlType};
 const FREE_BYTES_MAX: usize = 256;
 /// Size that a byte of a template or name counts as, because it may become a token that is looked up.
 const TOKEN_BYTES: usize = 128;
+/// Size that a byte counts as in a list of names, a date or an interval, which are split into words.
+const WORD_BYTES: usize = 48;
 /// Maximum depth of rows and arrays in each other. Too low: generated queries fail. Too high: comparing or dropping a
 /// value overflows the stack.
 const DEPTH_MAX: usize = 100;
@@ -109,6 +111,17 @@ impl Invocation<'_> {
     /// Charges for bytes that the result will have, before they are allocated.
     pub(crate) fn charge_bytes(&self, bytes: usize) -> Result<(), SqlError> {
         self.evaluator.run.budget.check_value(bytes)?;
+        self.evaluator.charge(bytes / BYTES_PER_UNIT)?;
+        self.evaluator.run.budget.reserve_scratch(bytes)
+    }
+
+    /// Charges for arguments that the system catalogue splits into names, before it does.
+    pub(crate) fn charge_names(&self, arguments: &[Datum]) -> Result<(), SqlError> {
+        let length = sum_texts(arguments, &str::len);
+        if length <= FREE_BYTES_MAX {
+            return Ok(());
+        }
+        let bytes = length.saturating_mul(WORD_BYTES);
         self.evaluator.charge(bytes / BYTES_PER_UNIT)?;
         self.evaluator.run.budget.reserve_scratch(bytes)
     }
@@ -210,6 +223,11 @@ impl Invocation<'_> {
         let added = match to {
             _ if to.is_object_reference() => texts(&|text| text.len() * TOKEN_BYTES),
             SqlType::Int2Vector | SqlType::OidVector => texts(&|text| text.len() * ITEM_BYTES),
+            SqlType::Date
+            | SqlType::Time
+            | SqlType::Timestamp
+            | SqlType::Timestamptz
+            | SqlType::Interval => texts(&|text| text.len() * WORD_BYTES),
             _ if is_array && is_cast && is_text => parsed(),
             _ if is_array && !is_cast => 0,
             _ if *from == SqlType::Json => parsed(),

@@ -55,6 +55,7 @@ pub(super) fn call_system(
 ) -> Result<Datum, SqlError> {
     let environment = invocation.evaluator.environment;
     environment.session.count_step()?;
+    invocation.charge_names(arguments)?;
     let system = environment.system;
     system.call(invocation.name, arguments, environment)
 }

@@ -31,6 +31,8 @@ def run_spec(program, spec):
     environment = os.environ | {
         "PGAPPNAME": f"isolation/{spec.stem}",
         "PGISOLATIONTIMEOUT": str(STEP_SECONDS_MAX),
+        # The tester has no timeout for a teardown, which waits if a permutation leaves a transaction open.
+        "PGOPTIONS": f"-c lock_timeout={STEP_SECONDS_MAX + 5}s",
     }
     lines = []
     with servers.pyralog(program) as server, spec.open() as text:

@@ -132,6 +132,18 @@ struct HeldLocks {
 )]
 pub(crate) struct LockPosition(usize);
 
+impl LockPosition {
+    /// Converts a position in a log that continues another one at `start`.
+    pub(crate) fn to_absolute(self, start: Self) -> Self {
+        Self(self.0.saturating_add(start.0))
+    }
+
+    /// Reverses [`Self::to_absolute`]. All earlier positions become the start.
+    pub(crate) fn to_relative(self, start: Self) -> Self {
+        Self(self.0.saturating_sub(start.0))
+    }
+}
+
 #[derive(Debug, Default)]
 struct Lock {
     holders: Holders,

@@ -47,6 +47,8 @@ struct State {
     epoch: Option<Epoch>,
     /// Epoch of the last request for locks, also for those that do not bind the session to it.
     lock_epoch: Option<Epoch>,
+    /// Position at which the locks of that epoch begin. Each leader counts from zero, but savepoints outlast it.
+    epoch_start: LockPosition,
     /// Table locks of the transaction, each with the position after it.
     tables: BTreeMap<TableLock, LockPosition>,
     /// Whether the transaction may hold object ids, or locks that bind it to the epoch.
@@ -146,10 +148,11 @@ impl LeaderClient {
             match response.await {
                 Ok(response) => {
                     let mut state = self.state();
-                    if matches!(operation, Operation::Lock { .. })
+                    if matches!(operation, Operation::Lock { .. } | Operation::Unlock(..))
                         && state.lock_epoch.replace(epoch) != Some(epoch)
                     {
                         state.tables.clear();
+                        state.epoch_start = state.position;
                     }
                     if acquires_state {
                         (state.epoch, state.is_held_by_transaction) = (Some(epoch), true);
@@ -296,7 +299,8 @@ impl LeaderClient {
             has_session_locks,
         } = report;
         self.update(|state| {
-            (state.position, state.has_session_locks) = (position, has_session_locks);
+            state.position = position.to_absolute(state.epoch_start);
+            state.has_session_locks = has_session_locks;
         });
         Ok(failure)
     }
@@ -312,11 +316,13 @@ impl LeaderClient {
         match self.database.topology() {
             Topology::Single(service) => service.locks.release_since(self.owner(), position),
             Topology::Cluster(gateway) if state.position > position => {
-                self.send_release(gateway, &mut state, Operation::ReleaseSince(position));
+                let relative = position.to_relative(state.epoch_start);
+                self.send_release(gateway, &mut state, Operation::ReleaseSince(relative));
             }
             Topology::Cluster(_) => {}
         }
         state.position = state.position.min(position);
+        state.epoch_start = state.epoch_start.min(position);
         state.tables.retain(|_, after| *after <= position);
     }
 
@@ -429,7 +435,9 @@ impl LeaderClient {
         };
         match (gateway.call(epoch, request).await, id) {
             (Ok(response), _) => {
-                self.state().position = LockPosition::default();
+                let mut state = self.state();
+                state.position = LockPosition::default();
+                state.epoch_start = LockPosition::default();
                 Ok(response.0.map(drop)?)
             }
             (Err(CallError::TooLarge), _) => Err(too_large()),

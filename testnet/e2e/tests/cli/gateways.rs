@@ -219,11 +219,15 @@ async fn sessions_survive_the_leader() {
     locker
         .run("BEGIN; SELECT * FROM t WHERE id = 1 FOR UPDATE")
         .await;
+    let saver = Session::open(&cluster, second).await;
+    saver.run("BEGIN; SELECT * FROM t; SAVEPOINT s").await;
     holder.run("SELECT pg_advisory_lock(7)").await;
     listener.run("LISTEN news").await;
     cluster.kill(leader);
 
     idle.run("EXECUTE add").await;
+    saver.run("LOCK t; ROLLBACK TO s").await;
+    idle.run("BEGIN; LOCK t NOWAIT; COMMIT").await;
     assert_eq!(idle.run("SHOW application_name").await, "kept");
     assert_eq!(reader.run("SELECT sum(n) FROM t").await, "0");
     assert_eq!(reader.run("COMMIT; SELECT sum(n) FROM t").await, "42");

@@ -140,7 +140,7 @@ fn measure(
     match index {
         Some(_) => storage.scan_entries(&range, &mut |key, _| add(key.len()))?,
         None => {
-            storage.scan_rows_bulk(&range, &mut |key, row| add(key.len() + row.columns.len()))?
+            storage.scan_rows_bulk(&range, &mut |key, row| add(key.len() + row.columns.len()))?;
         }
     }
     checked.map(|()| bytes.next_multiple_of(PAGE_BYTES))

@@ -52,6 +52,8 @@ async fn settings_and_system_relations_without_an_implementation_are_refused() {
         "SET extra_float_digits = 0",
         "SELECT current_setting('shared_buffers', true)",
         "SELECT * FROM pg_stat_bgwriter",
+        "SELECT ctid FROM pg_class",
+        "GRANT SELECT ON pg_proc TO PUBLIC",
         "SELECT * FROM information_schema.view_column_usage",
     ] {
         assert_eq!(failure(&client, sql).await, "0A000", "{sql}");

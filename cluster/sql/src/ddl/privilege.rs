@@ -3,7 +3,7 @@
 use pyralog_parser::ast::{GrantTarget, ObjectKind, PrivilegeList, RoleSpec};
 use pyralog_types::{SqlError, SqlState};
 
-use super::change::{Change, unknown_relation};
+use super::change::Change;
 use super::drop::Dependents;
 use crate::catalog::{
     Access, Catalog, Grant, ObjectClass, ObjectId, ObjectName, Privileges, Relation, Rights, Table,
@@ -209,7 +209,7 @@ impl Change<'_> {
         if kind != ObjectKind::Table && kind != ObjectKind::Sequence {
             return self.resolve(kind, name).map(|(id, _)| id);
         }
-        let (id, found) = self.find(name).ok_or_else(|| unknown_relation(name))?;
+        let (id, found) = self.find(name).ok_or_else(|| self.missing_relation(name))?;
         let wrong = if id != found.id() {
             "an index"
         } else if kind == ObjectKind::Sequence && !matches!(found, Relation::Sequence(_)) {

@@ -325,7 +325,7 @@ pub(super) fn find_relation_id(
         }
         // Only the paths of sessions have temporary objects. A stored definition needs no USAGE.
         [.., schema, _] if environment.search_path.has_temporary() => {
-            environment.check_schema(schema)?
+            environment.check_schema(schema)?;
         }
         _ => {}
     }

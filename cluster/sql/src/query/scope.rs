@@ -98,6 +98,10 @@ impl<'p> Level<'p> {
 /// Columns of PostgreSQL's storage, which rows do not have here.
 const STORAGE_COLUMNS: [&str; 5] = ["cmax", "cmin", "ctid", "xmax", "xmin"];
 
+fn has_system_columns(relation: &ScopeRelation) -> bool {
+    relation.columns.iter().any(|column| column.is_system)
+}
+
 fn unknown_column(qualifier: &[Name], name: &str, is_table: bool) -> SqlError {
     if is_table && STORAGE_COLUMNS.contains(&name) {
         return SqlError::unsupported(format!("system column \"{name}\""));
@@ -243,7 +247,7 @@ impl<'p> Scope<'p> {
         if !qualifier.is_empty() {
             let (distance, relation) = self.locate_relation(qualifier)?;
             let column = column_named(&relation.columns, name)?
-                .ok_or_else(|| unknown_column(qualifier, name, relation.table.is_some()))?;
+                .ok_or_else(|| unknown_column(qualifier, name, has_system_columns(relation)))?;
             return Ok((distance, column));
         }
         for (distance, scope) in self.visible() {
@@ -253,10 +257,7 @@ impl<'p> Scope<'p> {
                 return Ok((distance, column));
             }
         }
-        let has_table = self
-            .relations
-            .iter()
-            .any(|relation| relation.table.is_some());
+        let has_table = self.relations.iter().any(has_system_columns);
         Err(unknown_column(qualifier, name, has_table))
     }
 

@@ -90,8 +90,11 @@ impl Context<'_> {
                         .iter()
                         .map(|field| (Arc::clone(&field.name), field.field_type.clone())),
                 ),
+                scalar if &*name == "pg_partition_ancestors" => {
+                    columns.push(("relid".into(), scalar));
+                }
                 scalar if VALUE_FUNCTIONS.contains(&&*name) => {
-                    columns.push(("value".into(), scalar))
+                    columns.push(("value".into(), scalar));
                 }
                 scalar => columns.push((alias.map_or(&*name, |alias| &alias.name).into(), scalar)),
             }

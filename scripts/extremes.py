@@ -61,7 +61,8 @@ def statements():
         "long literal": "SELECT '[" + "[]," * 5_000_000 + "0]'::jsonb IS NULL",
         "long message": "SELECT 1" + " " * 60_000_000,
         "many statements": "SELECT factorial(300) > 0;" * 20_000,
-        "many joins": "SELECT 1 FROM t " + times(900, "JOIN t t# ON t#.a = t.a", " ") + " LIMIT 0",
+        "many joins": "SELECT 1 FROM t " + times(500, "JOIN t t# ON t#.a = t.a", " ") + " LIMIT 0",
+        "deep plan": "SELECT 1 FROM t " + times(900, "JOIN t t# ON t#.a = t.a", " ") + " LIMIT 0",
         "many conditions": "SELECT 1 FROM t WHERE " + " OR ".join([times(15_000, "a <> #", " AND ")] * 2) + " LIMIT 0",
         "many aggregates": "SELECT ARRAY[" + times(30_000, "max(#)") + "]",
         "block": "DO $$ BEGIN " + "PERFORM count(*) FROM generate_series(1, 3000);" * 5_000 + " END $$",
@@ -165,7 +166,7 @@ class Checker:
         self.count += 1
         if problems:
             self.failure_count += 1
-            print(f"{'; '.join(problems)}: {sql[:400]}", flush=True)
+            print(f"{'; '.join(sorted(set(problems)))}: {sql[:400]}", flush=True)
 
     def check_signature(self, signature, extremes, rng, scale):
         template, types = parse(signature)

@@ -17,7 +17,7 @@ use pyralog_sql::{
     Route, Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation,
     TableLockMode, TransactionModes,
 };
-use pyralog_types::{Datum, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
+use pyralog_types::{Datum, MemoryPool, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
 use tokio::task::{JoinSet, block_in_place};
 
 use crate::changes;
@@ -543,6 +543,10 @@ impl pyralog_sql::Session for Context<'_> {
         let mut memory = self.binding_memory.borrow_mut();
         let memory = memory.get_or_insert_with(|| self.client.database.memory().share());
         memory.grow(text.len() * PLAN_BYTES_PER_TEXT_BYTE)
+    }
+
+    fn memory_pool(&self) -> Option<&MemoryPool> {
+        Some(self.client.database.memory())
     }
 
     fn count_step(&self) -> Result<(), SqlError> {

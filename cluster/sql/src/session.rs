@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use pyralog_types::storage::{History, Storage};
-use pyralog_types::{Datum, SqlError, SqlState, TimeZone, Timestamp};
+use pyralog_types::{Datum, MemoryPool, SqlError, SqlState, TimeZone, Timestamp};
 
 use crate::IsolationLevel;
 use crate::catalog::{Catalog, Name, ObjectId, SYSTEM_SCHEMAS, SearchPath, SystemRows, View};
@@ -181,6 +181,11 @@ pub trait Session {
     /// statement calls this regularly.
     fn check_canceled(&self) -> Result<(), SqlError> {
         Ok(())
+    }
+
+    /// Returns the memory that the session shares with others.
+    fn memory_pool(&self) -> Option<&MemoryPool> {
+        None
     }
 
     /// Counts a short step that no budget of an execution covers, such as binding an expression or looking up a name.

@@ -46,7 +46,7 @@ use crate::query::{
 };
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::stack::with_depth;
+use crate::stack::{with_depth, with_reserved_depth};
 use crate::write::{BoundCopy, BoundWrite, WriteSet, bind_copy, bind_write, truncate};
 
 /// Statement that was bound once and can run many times, also in several threads at once.
@@ -128,7 +128,9 @@ pub fn prepare_statement(
     parameters: &[SqlType],
     environment: &Environment<'_>,
 ) -> Result<PreparedStatement, SqlError> {
-    with_depth(syntax.depth, || prepare(syntax, parameters, environment))
+    with_reserved_depth(syntax.depth, environment.session, || {
+        prepare(syntax, parameters, environment)
+    })
 }
 
 fn prepare(

@@ -26,7 +26,7 @@ use super::plan::{
 };
 use crate::expression::{Expression, extract_common, replace_nulls, simplify_in};
 use crate::session::Session;
-use crate::stack::{with_depth, with_step};
+use crate::stack::{with_reserved_depth, with_step};
 
 /// Maximum depth of a plan with its expressions. Too low: long chains of joins and `UNION`s are
 /// refused. Too high: dropping a plan overflows the stack.
@@ -80,7 +80,7 @@ pub(super) fn optimize(mut plan: Plan, session: &dyn Session) -> Result<Plan, Sq
 /// Optimizes a plan that was not measured, if it is not too deep.
 pub(crate) fn optimize_bounded(mut plan: Plan, session: &dyn Session) -> Result<Plan, SqlError> {
     let depth = measure(&mut plan)?;
-    with_depth(depth, || optimize(plan, session))
+    with_reserved_depth(depth, session, || optimize(plan, session))
 }
 
 /// Optimizes an expression that does not belong to a plan.
@@ -89,7 +89,7 @@ pub(crate) fn optimize_expression(
     session: &dyn Session,
 ) -> Result<(), SqlError> {
     let depth = measure_expression(expression)?;
-    with_depth(depth, || {
+    with_reserved_depth(depth, session, || {
         simplify_in(expression, session)?;
         optimize_subqueries(expression, session)
     })

@@ -23,7 +23,7 @@ use crate::privilege::{RelationAccess, check_accesses};
 use crate::query::Locking;
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::stack::with_depth;
+use crate::stack::{with_depth, with_reserved_depth};
 
 /// Query that was bound once and can run many times, also in several threads at once.
 ///
@@ -178,8 +178,9 @@ fn prepare_with(
     });
     let columns = columns.collect();
     let depth = measure(&mut bound.plan)?;
-    let is_repeatable = !with_depth(depth, || bound.plan.has_volatile());
-    let plan = with_depth(depth, || optimize(bound.plan, binder.environment.session))?;
+    let session = binder.environment.session;
+    let is_repeatable = !with_reserved_depth(depth, session, || Ok(bound.plan.has_volatile()))?;
+    let plan = with_reserved_depth(depth, session, || optimize(bound.plan, session))?;
     let accesses = binder.accesses.take();
     let parameters = binder.into_parameter_types()?;
     Ok(Prepared {
@@ -209,7 +210,9 @@ pub(crate) fn bind_unoptimized(
     let mut bound = context.bind_query(query)?;
     bound.finish_types(context)?;
     let depth = measure(&mut bound.plan)?;
-    let plan = with_depth(depth, || optimize(change(bound.plan)?, environment.session))?;
+    let plan = with_reserved_depth(depth, environment.session, || {
+        optimize(change(bound.plan)?, environment.session)
+    })?;
     Ok(Prepared {
         plan: Arc::new(plan),
         depth,
@@ -381,7 +384,9 @@ impl Portal {
 
     /// Returns the next row. After an error, the execution cannot go on.
     pub fn next(&mut self, environment: &Environment<'_>) -> Result<Option<Vec<Datum>>, SqlError> {
-        with_depth(self.depth, || self.cursor.next(environment, &self.run))
+        with_reserved_depth(self.depth, environment.session, || {
+            self.cursor.next(environment, &self.run)
+        })
     }
 }
 

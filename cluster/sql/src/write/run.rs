@@ -25,7 +25,7 @@ use crate::privilege::{RelationAccess, Route};
 use crate::query::{Limits, Plan, ResultColumn, Run, SYSTEM_COLUMN_COUNT};
 use crate::session::Environment;
 use crate::sql_type::{SqlType, TypeModifier};
-use crate::stack::with_depth;
+use crate::stack::with_reserved_depth;
 use crate::statement::StatementResult;
 
 /// `COPY … FROM` with resolved columns.
@@ -170,7 +170,9 @@ impl BoundWrite {
         writes: &mut WriteSet,
     ) -> Result<StatementResult, SqlError> {
         let run = Run::new(parameters, limits);
-        with_depth(self.depth, || self.run_steps(&run, environment, writes))
+        with_reserved_depth(self.depth, environment.session, || {
+            self.run_steps(&run, environment, writes)
+        })
     }
 
     fn run_steps(

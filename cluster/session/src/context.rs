@@ -126,7 +126,7 @@ pub(crate) struct Context<'a> {
     /// Number of cancellation checks of the statement.
     pub(crate) check_count: Cell<u32>,
     pub(crate) step_count: Cell<u32>,
-    /// Memory for the plans of stored texts, such as views.
+    /// Memory for the parts of plans that are larger than their text, such as views.
     pub(crate) binding_memory: RefCell<Option<PoolShare>>,
     pub(crate) modes: TransactionModes,
     pub(crate) cursors: &'a BTreeMap<Name, DeclaredCursor>,
@@ -540,9 +540,13 @@ impl pyralog_sql::Session for Context<'_> {
     }
 
     fn charge_binding(&self, text: &str) -> Result<(), SqlError> {
+        self.reserve_plan(text.len() * PLAN_BYTES_PER_TEXT_BYTE)
+    }
+
+    fn reserve_plan(&self, bytes: usize) -> Result<(), SqlError> {
         let mut memory = self.binding_memory.borrow_mut();
         let memory = memory.get_or_insert_with(|| self.client.database.memory().share());
-        memory.grow(text.len() * PLAN_BYTES_PER_TEXT_BYTE)
+        memory.grow(bytes)
     }
 
     fn memory_pool(&self) -> Option<&MemoryPool> {

@@ -17,6 +17,10 @@ use crate::types::{columns, find_type, type_info};
 
 use crate::session::ClientSession;
 
+/// Size up to which a finished plan keeps no share of the pool. Too low: the statement caches of drivers exhaust
+/// the pool. Too high: prepared statements fill the memory.
+const FREE_PLAN_BYTES_MAX: usize = 64 << 10;
+
 impl ClientSession {
     /// Resolves names and types.
     pub(crate) fn prepare_statement(
@@ -89,15 +93,19 @@ impl ClientSession {
         types: &[SqlType],
         catalog: &Arc<Catalog>,
     ) -> Result<Bound, SqlError> {
-        let statement = self.with_environment(catalog, &EmptyStorage, |environment, _| {
-            prepare_statement(syntax, types, environment)
-        })?;
+        let (statement, memory) =
+            self.with_plan_memory(catalog, &EmptyStorage, |environment, _| {
+                prepare_statement(syntax, types, environment)
+            })?;
         Ok(Bound {
             columns: statement.columns().unwrap_or_default().into(),
             statement: Arc::new(statement),
             catalog: Arc::clone(catalog),
             search_path: Arc::clone(&self.settings.current.search_path),
             role: self.settings.current.current_role().id,
+            _memory: memory
+                .filter(|memory| memory.bytes() > FREE_PLAN_BYTES_MAX)
+                .map(Arc::new),
         })
     }
 

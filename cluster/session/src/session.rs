@@ -22,7 +22,7 @@ use pyralog_sql::{
     parse_statements_in,
 };
 use pyralog_types::storage::Storage;
-use pyralog_types::{Datum, MemoryPool, TimeZone};
+use pyralog_types::{Datum, MemoryPool, PoolShare, TimeZone};
 use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
@@ -247,6 +247,19 @@ impl ClientSession {
             Option<&mut Arc<WriteSet>>,
         ) -> Result<T, pyralog_types::SqlError>,
     ) -> Result<T, SqlError> {
+        Ok(self.with_plan_memory(catalog, storage, run)?.0)
+    }
+
+    /// Like [`Self::with_environment`], and also returns the memory that was reserved for plans.
+    pub(crate) fn with_plan_memory<T>(
+        &mut self,
+        catalog: &Arc<Catalog>,
+        storage: &dyn Storage,
+        run: impl FnOnce(
+            &Environment<'_>,
+            Option<&mut Arc<WriteSet>>,
+        ) -> Result<T, pyralog_types::SqlError>,
+    ) -> Result<(T, Option<PoolShare>), SqlError> {
         let statement_time = now().0;
         let transaction = self.transaction.as_mut();
         let transaction_time = transaction
@@ -301,7 +314,8 @@ impl ClientSession {
             session: &context,
             system: &context,
         };
-        run(&environment, writes).map_err(|error| self.client.convert_error(error))
+        let result = run(&environment, writes).map_err(|error| self.client.convert_error(error))?;
+        Ok((result, context.binding_memory.take()))
     }
 
     pub(crate) fn roll_back(&mut self) {

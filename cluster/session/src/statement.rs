@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pyralog_sql::catalog::{Catalog, ObjectId, SearchPath};
 use pyralog_sql::query::ResultColumn;
 use pyralog_sql::{PreparedStatement, SqlType, Syntax};
+use pyralog_types::PoolShare;
 
 use crate::settings::Settings;
 
@@ -30,6 +31,8 @@ pub(crate) struct Bound {
     pub(crate) search_path: Arc<SearchPath>,
     /// Role whose privileges were checked.
     pub(crate) role: ObjectId,
+    /// Memory of a large plan.
+    pub(crate) _memory: Option<Arc<PoolShare>>,
 }
 
 impl Bound {

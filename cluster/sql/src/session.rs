@@ -194,6 +194,11 @@ pub trait Session {
         Ok(())
     }
 
+    /// Reserves memory for the plan of the statement that is being bound.
+    fn reserve_plan(&self, _bytes: usize) -> Result<(), SqlError> {
+        Ok(())
+    }
+
     /// Counts the work of binding a view or an expression of the catalogue. An error ends the statement.
     fn charge_binding(&self, _text: &str) -> Result<(), SqlError> {
         Ok(())

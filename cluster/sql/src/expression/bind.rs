@@ -48,6 +48,13 @@ const DEPTH_MAX: usize = 200;
 /// are refused. Too high: views over views take the memory of the node.
 const SIZE_MAX: usize = 50_000;
 
+/// Maximum memory of the parts that a short text can repeat. It also holds for a shared database, which has no
+/// pool. Too low: queries over many wide tables are refused. Too high: a statement takes the memory of the node.
+const RESERVED_BYTES_MAX: usize = 128 << 20;
+
+/// Estimated memory of a column of a relation, or of a part of an expression.
+pub(crate) const PART_BYTES: usize = 256;
+
 /// State of binding a statement.
 pub(crate) struct Binder<'a> {
     pub(crate) environment: &'a Environment<'a>,
@@ -59,6 +66,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) as_of: Option<PointInTime>,
     /// Relations and copied parts so far.
     pub(crate) size: Cell<usize>,
+    /// Sum of all calls of [`Self::reserve`].
+    pub(crate) reserved_bytes: Cell<usize>,
     /// Role that needs the privileges: the current one, or the owner of the view.
     pub(crate) role: ObjectId,
     /// Whether this is the query of a view, whose schemas need no privileges.
@@ -168,6 +177,7 @@ impl<'a> Binder<'a> {
             depth: Cell::new(0),
             as_of: None,
             size: Cell::new(0),
+            reserved_bytes: Cell::new(0),
             role: environment.session.role(),
             is_view: false,
             is_shared_definition: false,
@@ -221,10 +231,32 @@ impl<'a> Binder<'a> {
     pub(crate) fn count(&self, parts: usize) -> Result<(), SqlError> {
         self.size.set(self.size.get().saturating_add(parts));
         if self.size.get() > SIZE_MAX {
-            let message = "statement becomes too large";
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT, message));
+            return Err(too_large());
         }
         Ok(())
+    }
+
+    /// Reserves memory that the size of the syntax tree does not bound.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<(), SqlError> {
+        self.reserved_bytes
+            .set(self.reserved_bytes.get().saturating_add(bytes));
+        if self.reserved_bytes.get() > RESERVED_BYTES_MAX {
+            return Err(too_large());
+        }
+        self.environment.session.reserve_plan(bytes)
+    }
+
+    /// Reserves the memory of an expression for which a name stands, such as a merged column of `FULL JOIN`.
+    pub(crate) fn reserve_expansion(&self, expression: &Expression) -> Result<(), SqlError> {
+        if expression.is_leaf() {
+            return Ok(());
+        }
+        let mut bytes = 0;
+        expression.contains(&mut |_| {
+            bytes += PART_BYTES;
+            false
+        });
+        self.reserve(bytes)
     }
 
     /// Copies an expression.
@@ -237,6 +269,10 @@ impl<'a> Binder<'a> {
         self.count(parts)?;
         Ok(value.clone())
     }
+}
+
+fn too_large() -> SqlError {
+    SqlError::new(SqlState::PROGRAM_LIMIT, "statement becomes too large")
 }
 
 /// Returns the error for statements that are nested too deeply.
@@ -281,9 +317,16 @@ impl ExpressionBinder<'_> {
     /// Binds an expression.
     pub(crate) fn bind(&mut self, expr: &Expr) -> Result<TypedExpression, SqlError> {
         let binder = self.binder;
+        if matches!(self.clause, Clause::WindowDefinition | Clause::WindowFrame) {
+            // Each call binds a named window again.
+            binder.reserve(PART_BYTES)?;
+        }
         let bound = binder.nested(|| self.derive_collation(|this| this.bind_inner(expr)));
         let mut bound = bound.map_err(|error| error.find_in(expr).at(expr.position))?;
         self.share_plan(expr, &mut bound.expression);
+        if matches!(expr.kind, ExprKind::Column(_) | ExprKind::Wildcard(_)) {
+            binder.reserve_expansion(&bound.expression)?;
+        }
         // Rows of rows double their fields with each subquery.
         binder.count(bound.sql_type.nested_field_count())?;
         Ok(bound)

@@ -88,6 +88,7 @@ pub(crate) fn optimize_expression(
     expression: &mut Expression,
     session: &dyn Session,
 ) -> Result<(), SqlError> {
+    session.count_step()?;
     let depth = measure_expression(expression)?;
     with_reserved_depth(depth, session, || {
         simplify_in(expression, session)?;

@@ -146,6 +146,10 @@ impl<'a> Writer<'a> {
         row: &mut [Datum],
     ) -> Result<(), SqlError> {
         self.run.charge_row(self.environment)?;
+        // A wide row takes long, even if the statement names one column.
+        if self.run.budget.advance(row.len()) {
+            self.environment.session.check_canceled()?;
+        }
         for (column, expression) in &rules.generated {
             row[*column] = self.evaluate(rules, expression, row)?;
         }

@@ -237,6 +237,20 @@ fn slow_calls_check_for_cancellation() {
 }
 
 #[test]
+fn repeated_parts_of_a_plan_are_limited() {
+    let literal = "x".repeat(1 << 20);
+    let items = ["a"; 200].join(",");
+    let columns = vec!["1"; 1_600].join(",");
+    let uses = ["exists(select from w)"; 400].join(",");
+    for list in [
+        format!("'{literal}' in ({items}) from lower('a') a"),
+        format!("exists(with w as (select {columns}) select {uses})"),
+    ] {
+        assert_eq!(state(&list, usize::MAX), "54000");
+    }
+}
+
+#[test]
 fn values_are_reserved_while_they_are_in_use() {
     let columns = |value: &str| {
         let columns = (10..70).map(|number| value.replace('#', &number.to_string()));

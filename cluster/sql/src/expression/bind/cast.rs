@@ -1,9 +1,10 @@
 //! Conversion of expressions to the types that their context needs.
 
 use pyralog_parser::ast::{Expr, ExprKind, TypeName};
+use pyralog_types::size::datum_bytes;
 use pyralog_types::{Datum, SqlError, SqlState, StatementPart};
 
-use super::ExpressionBinder;
+use super::{ExpressionBinder, PART_BYTES};
 use crate::expression::coerce::{can_convert, common_modifier, mismatch};
 use crate::expression::convert::{CAST, CUT, FIT, parse_text};
 use crate::expression::functions::array;
@@ -126,9 +127,13 @@ impl ExpressionBinder<'_> {
                 } else {
                     parse_text(&text, target, self.binder.environment)
                 };
-                Expression::Constant(
-                    parsed.map_err(|error| error.about(StatementPart::Literal(text)))?,
-                )
+                let parsed = parsed.map_err(|error| error.about(StatementPart::Literal(text)))?;
+                // `IN` converts its left side once for each item. The syntax tree accounts for short values.
+                let bytes = datum_bytes(&parsed);
+                if bytes > PART_BYTES {
+                    self.binder.reserve(bytes)?;
+                }
+                Expression::Constant(parsed)
             }
             Expression::Parameter(index) if value.sql_type == SqlType::Unknown => {
                 self.set_parameter_type(index, target)?;

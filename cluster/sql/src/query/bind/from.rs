@@ -10,7 +10,7 @@ use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::{BoundQuery, Context};
 use crate::catalog::Name;
-use crate::expression::bind::Clause;
+use crate::expression::bind::{Clause, PART_BYTES};
 use crate::expression::{Expression, TypedExpression};
 use crate::position::Locate as _;
 use crate::query::plan::{Join, JoinKind, Plan};
@@ -470,6 +470,7 @@ impl Context<'_> {
             }
             FromSource::Join(join) => self.bind_nested_join(source, join),
         })?;
+        self.binder.reserve(factor.columns.len() * PART_BYTES)?;
         if let Some(alias) = alias {
             factor.rename(alias, matches!(item.source, FromSource::Join(_)))?;
         }

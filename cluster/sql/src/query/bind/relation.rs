@@ -135,6 +135,7 @@ impl Context<'_> {
         binder.next_cte.set(self.binder.next_cte.get());
         binder.depth.set(self.binder.depth.get());
         binder.size.set(self.binder.size.get());
+        binder.reserved_bytes.set(self.binder.reserved_bytes.get());
         let context = Context {
             binder: &binder,
             outer: None,
@@ -145,6 +146,7 @@ impl Context<'_> {
         bound.finish_types(context)?;
         self.binder.next_cte.set(binder.next_cte.get());
         self.binder.size.set(binder.size.get());
+        self.binder.reserved_bytes.set(binder.reserved_bytes.get());
         let accesses = binder.accesses.take();
         if binder.as_of.is_some() {
             // Earlier rows may pass conditions that hide them now, so the view lends no privileges.

@@ -70,6 +70,7 @@ impl<'s> Outputs<'s> {
         expr: &Expr,
         clause: &str,
     ) -> Result<(Option<usize>, TypedExpression), SqlError> {
+        binder.binder.environment.session.count_step()?;
         // `GROUP BY` prefers a column of a table to an output column of that name.
         let is_input = binder.clause == Clause::GroupBy
             && matches!(&expr.kind, ExprKind::Column(names)
@@ -198,6 +199,7 @@ pub(crate) fn bind_columns<'s>(
         if let ExprKind::Wildcard(qualifier) = &expr.kind {
             let columns = binder.scope.find_columns(qualifier);
             for column in columns.map_err(|error| error.at(expr.position))? {
+                binder.binder.reserve_expansion(&column.value.expression)?;
                 outputs.push(
                     Arc::clone(&column.name),
                     column.value.clone(),

@@ -60,7 +60,7 @@ pub(crate) fn copy_format(command: &CopyCommand) -> Result<CopyFormat, SqlError>
     Ok(format)
 }
 
-/// Checks that the format has each option. `FREEZE` only tunes PostgreSQL's storage.
+/// Checks that the format has each option. `FREEZE` is an ignored tuning option.
 fn check_options(command: &CopyCommand, format: &str) -> Result<(), SqlError> {
     for (name, values) in &command.options {
         let is_available = match name.as_str() {

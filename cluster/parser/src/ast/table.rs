@@ -43,7 +43,7 @@ pub enum GenerationSyntax {
     Stored(Expr),
     Identity {
         is_always: bool,
-        options: SequenceOptions,
+        options: Box<SequenceOptions>,
     },
 }
 

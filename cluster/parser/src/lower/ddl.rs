@@ -175,7 +175,7 @@ impl Lowerer<'_> {
             };
             match (option_name(option), value) {
                 ("as", Raw::TypeName(raw)) if !is_identity => {
-                    options.data_type = Some(self.type_name(Some(raw))?)
+                    options.data_type = Some(self.type_name(Some(raw))?);
                 }
                 ("increment", _) => options.increment = Some(self.option_integer(value)?),
                 ("minvalue", _) => options.min = Some(choice()?),

@@ -205,10 +205,7 @@ impl Lowerer<'_> {
             readers: None,
             constraints: Vec::new(),
         };
-        let clauses = raw
-            .constraints()
-            .iter()
-            .map(|clause| cast::<nodes::Constraint>(clause));
+        let clauses = raw.constraints().iter().map(cast::<nodes::Constraint>);
         let clauses = clauses.collect::<Result<Vec<_>, _>>()?;
         for group in clauses.chunk_by(|_, next| attribute_words(next).is_some()) {
             let (clause, deferral) = (group[0], self.column_deferral(group)?);
@@ -233,7 +230,7 @@ impl Lowerer<'_> {
                     column.is_not_null = true;
                     column.generation = Some(GenerationSyntax::Identity {
                         is_always: letter(clause.generated_when) == 'a',
-                        options: self.sequence_options(clause.options(), true)?,
+                        options: Box::new(self.sequence_options(clause.options(), true)?),
                     });
                 }
                 ConstrType::CONSTR_GENERATED => {

@@ -57,17 +57,17 @@ fn order_changes(changes: &[TableChange]) -> Result<Vec<&TableChange>, SqlError>
         _ => 6,
     });
     // PostgreSQL computes all new values from the old row. Here, each change rewrites the table.
-    let mut changed = BTreeSet::new();
+    let mut columns = BTreeSet::new();
     for change in &changes {
         if let TableChange::DropColumn { name, .. } = change {
-            changed.insert(name.to_string());
+            columns.insert(name.to_string());
         } else if let TableChange::AlterColumn(name, change) = change
             && let ColumnChange::Type { using, .. } = &**change
             && (using
                 .iter()
                 .flat_map(column_names)
-                .any(|used| changed.contains(&used))
-                || !changed.insert(name.to_string()))
+                .any(|used| columns.contains(&used))
+                || !columns.insert(name.to_string()))
         {
             return Err(SqlError::unsupported(
                 "ALTER COLUMN TYPE that reads a column which the same statement changes",
@@ -101,7 +101,7 @@ impl Change<'_> {
             match change {
                 TableChange::Rename(name) => self.rename_relation(id, &relation, name)?,
                 TableChange::SetSchema(schema) if id == relation.id() => {
-                    self.move_relation(&relation, schema)?
+                    self.move_relation(&relation, schema)?;
                 }
                 TableChange::Owner(owner) if id == relation.id() => {
                     let owner = self.find_role(owner)?;
@@ -115,7 +115,7 @@ impl Change<'_> {
                     self.change_view_options(id, option)?;
                 }
                 TableChange::Tuning(option) if id != relation.id() => {
-                    check_index_tuning(std::slice::from_ref(option))?
+                    check_index_tuning(std::slice::from_ref(option))?;
                 }
                 change => match &relation {
                     Relation::Table(_) if id == relation.id() => self.change_table(id, change)?,

@@ -117,7 +117,7 @@ impl VisitMut for Translator<'_> {
     fn visit_expr(&mut self, expr: &mut Expr) {
         match &mut expr.kind {
             ExprKind::Cast(value, target) if *target.name.name == *"regclass" => {
-                self.visit_relation_literal(value)
+                self.visit_relation_literal(value);
             }
             ExprKind::Function(call)
                 if matches!(&*call.name.name, "nextval" | "currval" | "setval") =>

@@ -14,6 +14,7 @@ use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows, OpenQuery, rows_bytes};
 use crate::database::Snapshot;
 use crate::large_read::Candidate;
+use crate::locking::CursorWrites;
 use crate::statement::Statement;
 use crate::types::{columns, convert_parameters, convert_row};
 
@@ -199,7 +200,13 @@ impl ClientSession {
                 "the cursor ended with its transaction",
             ));
         }
+        let transaction = self.begin();
+        transaction.locked.cursor_writes = Some(CursorWrites {
+            opened: query.writes.clone(),
+            current: Arc::clone(&transaction.writes),
+        });
         let batch = self.next_batch(query, row_count_max);
+        self.begin().locked.cursor_writes = None;
         let Some(candidate) = query.candidate.take() else {
             return batch;
         };

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use pyralog_sql::catalog::ObjectName;
 use pyralog_sql::lock::{RowLockOutcome, RowLockRequest, TableLock, explicit_locks};
+use pyralog_sql::write::WriteSet;
 use pyralog_sql::{IsolationLevel, LockWait, TableLockMode};
 use pyralog_types::storage::{EmptyStorage, Storage as _};
 use pyralog_types::{Array, Datum, SqlError, SqlState};
@@ -29,6 +30,14 @@ pub(crate) struct LockedRows {
     pub(crate) reads: LockedReads,
     /// Set if a row was gone when the statement locked it. It may have a new primary key.
     pub(crate) has_missed_row: bool,
+    /// Set while a cursor fetches rows.
+    pub(crate) cursor_writes: Option<CursorWrites>,
+}
+
+/// Changes of a transaction when it opened a cursor, and now.
+pub(crate) struct CursorWrites {
+    pub(crate) opened: Option<Arc<WriteSet>>,
+    pub(crate) current: Arc<WriteSet>,
 }
 
 impl ClientSession {
@@ -148,13 +157,23 @@ impl Context<'_> {
         &self,
         request: RowLockRequest<'_>,
     ) -> Result<RowLockOutcome, SqlError> {
-        self.check_writable("SELECT FOR UPDATE")?;
         let Some(locked) = &self.locked_rows else {
             return Err(SqlError::new(
                 SqlState::INTERNAL,
                 "cannot lock a row outside of a transaction",
             ));
         };
+        if let Some(writes) = &locked.borrow().cursor_writes
+            && writes
+                .current
+                .has_changed_row(request.key, writes.opened.as_deref())
+        {
+            return Ok(RowLockOutcome::Superseded);
+        }
+        if request.table.id.is_temporary() {
+            return Ok(RowLockOutcome::Unchanged);
+        }
+        self.check_writable("SELECT FOR UPDATE")?;
         let leader = &self.client.leader;
         let position = leader.position();
         let lock = LockRequest {

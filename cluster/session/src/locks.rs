@@ -572,7 +572,7 @@ impl LockTable {
         let has_lock = holder.is_some_and(|holder| *holder.count_mut(strength.into()) > 0);
         if has_lock {
             locks.unlock(owner, &target, |holder| {
-                *holder.count_mut(strength.into()) -= 1
+                *holder.count_mut(strength.into()) -= 1;
             });
         }
         has_lock

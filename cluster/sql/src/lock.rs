@@ -71,6 +71,8 @@ pub enum RowLockOutcome {
     },
     /// No row has the key any more.
     Deleted,
+    /// The transaction itself has changed the row since it opened the cursor.
+    Superseded,
     /// Another transaction holds a conflicting lock, and the request must not wait.
     NotAvailable,
 }

@@ -205,7 +205,7 @@ async fn workers_take_each_job_once_without_restarts() {
     }
     let mut taken = workers.join_all().await.concat();
     taken.sort_unstable();
-    assert_eq!(taken, Vec::from_iter(1..=100));
+    assert_eq!(taken, (1..=100).collect::<Vec<u32>>());
     assert_eq!(server.database.usage().restart_count, 0);
 
     // The counter counts: a write restarts after it has waited for an update.

@@ -278,6 +278,14 @@ impl WriteSet {
         &self.table_locks
     }
 
+    /// Reports whether a row has changed since an earlier clone; `None` stands for one without rows.
+    pub fn has_changed_row(&self, key: &[u8], earlier: Option<&Self>) -> bool {
+        let before = earlier.and_then(|earlier| earlier.rows.get(key));
+        self.rows.get(key).is_some_and(|now| {
+            before.is_none_or(|before| !Arc::ptr_eq(&before.values, &now.values))
+        })
+    }
+
     /// Returns the current point of the transaction.
     pub fn savepoint(&self) -> Savepoint {
         Savepoint(self.undo_log.len())

@@ -150,7 +150,7 @@ impl Context<'_> {
         while let Some(item) = pending.pop() {
             match &item.source {
                 FromSource::Join(join) if item_name(item) != Some(name) => {
-                    pending.extend([&join.left, &join.right])
+                    pending.extend([&join.left, &join.right]);
                 }
                 _ if item_name(item) != Some(name) => {}
                 FromSource::Join(_) => return Err(mark.not_applicable("a join")),

@@ -113,7 +113,7 @@ fn lock_request<'a>(origin: &'a RowOrigin, row: &'a [Datum]) -> Option<RowLockRe
         Datum::Int8(version) => Some(LeafIndex::new(version.cast_unsigned())),
         _ => None,
     };
-    (!table.id.is_temporary()).then_some(RowLockRequest {
+    Some(RowLockRequest {
         table,
         key,
         version,
@@ -137,6 +137,7 @@ fn lock_row(
             );
             return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
         }
+        RowLockOutcome::Superseded => return Ok(Verdict::Skip),
         RowLockOutcome::Deleted => Verdict::Skip,
         RowLockOutcome::Updated {
             version,

@@ -123,6 +123,8 @@ class Checker:
 
     def __init__(self, server):
         self.server, self.threads = server, ThreadPoolExecutor(16)
+        # Takes the process id 2, which is an argument of `pg_terminate_backend`.
+        Client(server.port).close()
         self.clients = [Client(server.port, timeout=300, user="eve") for _ in range(8)]
         self.count, self.failure_count, self.costs = 0, 0, {}
 

@@ -17,6 +17,16 @@ const NAME_BYTES: usize = 64;
 /// Returns the size of a value: about its memory, and more for long numbers. Arrays and documents know their size.
 #[inline]
 pub fn datum_bytes(datum: &Datum) -> usize {
+    // Each value of each expression comes here, so the usual types take no call.
+    match datum {
+        Datum::Null | Datum::Bool(_) | Datum::Int4(_) | Datum::Int8(_) | Datum::Float8(_) => {
+            VALUE_BYTES
+        }
+        _ => measure_datum(datum),
+    }
+}
+
+fn measure_datum(datum: &Datum) -> usize {
     let content = match datum {
         Datum::Text(text) | Datum::Char(text) => text.len(),
         Datum::Bytea(bytes) => bytes.len(),
@@ -30,8 +40,13 @@ pub fn datum_bytes(datum: &Datum) -> usize {
 }
 
 /// Returns the size of all values of a row.
+#[inline]
 pub fn row_bytes(row: &[Datum]) -> usize {
-    sum(row.iter().map(datum_bytes))
+    let mut bytes = 0_usize;
+    for datum in row {
+        bytes = bytes.saturating_add(datum_bytes(datum));
+    }
+    bytes
 }
 
 /// Returns the size of the digits of a long number, and 0 for a short one.

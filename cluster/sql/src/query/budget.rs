@@ -166,7 +166,7 @@ impl Budget {
     /// Releases the scratch space after a call.
     #[inline]
     pub(crate) fn release_scratch(&self) {
-        self.scratch.take();
+        *self.scratch.borrow_mut() = None;
     }
 
     /// Returns an error if a value is too long.

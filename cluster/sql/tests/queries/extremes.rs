@@ -82,16 +82,16 @@ fn call(signature: &str) -> (String, Vec<&str>) {
         .collect();
     let all = parameters.join(", ");
     let call = match (words[0], &parameters[..]) {
-        ("operator", [before @ .., last]) => format!("{} {name} {last}", before.concat()),
+        ("operator", [before @ .., right]) => format!("{} {name} {right}", before.concat()),
         ("function", _) => format!("pg_catalog.\"{name}\"({all})"),
         ("window", _) => format!("{name}({all}) over () from generate_series(1, 3)"),
-        (_, [direct @ .., last])
+        (_, [direct @ .., right])
             if ["mode", "percent", "rank", "cume"]
                 .iter()
                 .any(|part| name.contains(part)) =>
         {
             format!(
-                "{name}({}) within group (order by {last}) from generate_series(1, 3)",
+                "{name}({}) within group (order by {right}) from generate_series(1, 3)",
                 direct.concat()
             )
         }

@@ -662,7 +662,7 @@ fn enum_label(
 }
 
 /// Writes a number of bytes with a unit.
-fn size_text(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+fn size_text(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let bytes = crate::expression::convert::to_numeric(&arguments[0])?;
     let overflow = || SqlError::out_of_range("numeric");
     let (mut rounded, mut unit, mut unit_bytes) = (bytes.clone(), "bytes", 1_i64);
@@ -670,6 +670,9 @@ fn size_text(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         if rounded.abs() < 10_240_i64.into() {
             break;
         }
+        invocation
+            .evaluator
+            .count_read(datum_bytes(&arguments[0]))?;
         (unit, unit_bytes) = (next, unit_bytes * 1_024);
         let half = if bytes.is_negative() {
             -unit_bytes / 2

@@ -76,8 +76,9 @@ fn merge_sort<T: Default>(
     let left: Vec<T> = items[..middle].iter_mut().map(std::mem::take).collect();
     let (mut merged, mut right) = (0, middle);
     for item in left {
+        let item_bytes = row_bytes(key(&item));
         while let Some(other) = items.get(right) {
-            evaluator.count_read(row_bytes(key(other)).max(row_bytes(key(&item))))?;
+            evaluator.count_read(item_bytes)?;
             if compare(key(&item), key(other)).is_le() {
                 break;
             }

@@ -3,7 +3,7 @@ use crate::ast::WriteCommand;
 
 /// Returns the state, position and message of the error of a text.
 fn error(text: &str) -> String {
-    let error = parse_statements(text).err().expect(text);
+    let error = parse_statements(text).expect_err(text);
     format!(
         "{} {} {error}",
         error.state().code(),

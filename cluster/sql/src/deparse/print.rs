@@ -103,7 +103,7 @@ impl Printer {
     fn operand(&mut self, node: &Node, shows_implicit: bool, parent: &Node, is_first: bool) {
         let needs_parentheses = self.is_pretty && !is_simple(node, parent, is_first);
         self.enclosed(needs_parentheses, |printer| {
-            printer.expression(node, shows_implicit)
+            printer.expression(node, shows_implicit);
         });
     }
 
@@ -121,7 +121,7 @@ impl Printer {
             Node::Constant(constant) => self.constant(constant, true),
             Node::RowComparison(rows, symbol) => self.enclosed(true, |printer| {
                 printer.separated(&rows[..], &format!(" {symbol} "), |printer, row| {
-                    printer.expression(row, true)
+                    printer.expression(row, true);
                 });
             }),
             Node::Field(row, name) => {
@@ -192,14 +192,14 @@ impl Printer {
             Node::Row(fields) => {
                 self.push("ROW(");
                 self.separated(fields, ", ", |printer, field| {
-                    printer.single_value(field, true)
+                    printer.single_value(field, true);
                 });
                 self.push(")");
             }
             Node::Subscript(value, subscripts) => {
                 let is_step = matches!(**value, Node::Name(_) | Node::Field(..));
                 self.enclosed(!is_step, |printer| {
-                    printer.expression(value, shows_implicit)
+                    printer.expression(value, shows_implicit);
                 });
                 for bounds in subscripts {
                     self.push("[");

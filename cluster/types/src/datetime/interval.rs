@@ -29,7 +29,7 @@ impl Interval {
     pub(crate) fn fit(mut self, modifier: IntervalModifier) -> Option<Self> {
         match modifier.range().1 {
             IntervalField::Year => {
-                (self.months, self.days, self.micros) = (self.months / 12 * 12, 0, 0)
+                (self.months, self.days, self.micros) = (self.months / 12 * 12, 0, 0);
             }
             IntervalField::Month => (self.days, self.micros) = (0, 0),
             IntervalField::Day => self.micros = 0,

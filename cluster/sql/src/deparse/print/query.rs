@@ -37,7 +37,7 @@ impl Printer {
                 self.separated(rows, ", ", |printer, row| {
                     printer.push("(");
                     printer.separated(row, ",", |printer, field| {
-                        printer.single_value(field, false)
+                        printer.single_value(field, false);
                     });
                     printer.push(")");
                 });
@@ -115,7 +115,7 @@ impl Printer {
     /// Prints an operand of `UNION` and similar.
     fn operand_query(&mut self, query: &Query, shows_names: bool) {
         self.enclosed(has_clauses(query), |printer| {
-            printer.query(query, shows_names)
+            printer.query(query, shows_names);
         });
     }
 
@@ -132,7 +132,7 @@ impl Printer {
             }
         }
         self.wrapped_list(&select.items, |printer, item| {
-            printer.item(item, shows_names)
+            printer.item(item, shows_names);
         });
         if !select.from.is_empty() {
             self.clause(" FROM", 2);
@@ -221,10 +221,11 @@ impl Printer {
                     self.push(" WITH ORDINALITY");
                 }
             }
-            Source::Join(join) => self
-                .enclosed(!self.is_pretty || item.alias.is_some(), |printer| {
-                    printer.join(join)
-                }),
+            Source::Join(join) => {
+                self.enclosed(!self.is_pretty || item.alias.is_some(), |printer| {
+                    printer.join(join);
+                })
+            }
         }
         if let Some(alias) = &item.alias {
             self.push(&format!(" {alias}"));
@@ -236,7 +237,7 @@ impl Printer {
         self.clause(join.kind, ITEM_INDENT);
         let is_nested = matches!(join.right.source, Source::Join(_)) && join.right.alias.is_none();
         self.enclosed(self.is_pretty && is_nested, |printer| {
-            printer.relation(&join.right)
+            printer.relation(&join.right);
         });
         if let Some(using) = &join.using {
             self.push(using);

@@ -129,11 +129,12 @@ impl ExpressionBinder<'_> {
     /// innermost query whose columns its inputs use.
     fn check_aggregate_level<'e>(
         &self,
-        inputs: impl Iterator<Item = &'e Expression> + Clone,
+        inputs: impl Iterator<Item = &'e Expression>,
         kind: &str,
     ) -> Result<(), SqlError> {
+        let inputs: Vec<_> = inputs.collect();
         let has = |mut test: fn(&Expression) -> bool| {
-            inputs.clone().any(|input| input.contains(&mut test))
+            inputs.iter().any(|input| input.contains(&mut test))
         };
         if has(|part| matches!(part, Expression::Outer(_)))
             && !has(|part| matches!(part, Expression::Column(_)))

@@ -188,7 +188,7 @@ pub(super) fn parse_template(text: &str) -> Result<Vec<Element>, SqlError> {
         let Some(&(name, field)) = found else {
             let is_quoted = rest.starts_with('"');
             rest = strip_literal(rest, |next| {
-                elements.push(Element::Literal(next, is_quoted))
+                elements.push(Element::Literal(next, is_quoted));
             });
             continue;
         };

@@ -311,7 +311,7 @@ impl Writer<'_> {
         for element in &self.template.elements {
             match element {
                 Element::Nine | Element::Zero | Element::Point if !is_roman => {
-                    self.write_digit(*element)
+                    self.write_digit(*element);
                 }
                 Element::Roman(is_lower) => {
                     let width: usize = if is_filled { 0 } else { ROMAN_WIDTH };

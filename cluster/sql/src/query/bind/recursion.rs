@@ -168,7 +168,7 @@ impl Visit for ReferenceFinder {
                     SetOperator::Except => Some("within EXCEPT"),
                 };
                 self.within(obstacle.filter(|_| *is_all), |finder| {
-                    finder.visit_query(left)
+                    finder.visit_query(left);
                 });
                 self.within(obstacle, |finder| finder.visit_query(right));
             }
@@ -202,7 +202,7 @@ impl Visit for ReferenceFinder {
                 {
                     let is_nullable = [outer_type, JoinType::Full].contains(&join.join_type);
                     self.within(is_nullable.then_some("within an outer join"), |finder| {
-                        finder.visit_from_item(side)
+                        finder.visit_from_item(side);
                     });
                 }
                 if let JoinCondition::On(condition) = &join.condition {

@@ -35,7 +35,7 @@ pub(super) fn bind_erasure(
     environment
         .catalog
         .check_owner(environment.session.role(), table.id)?;
-    let content = if assignments.is_empty() {
+    let erased_content = if assignments.is_empty() {
         ErasedContent::All
     } else {
         erased_columns(&change)?
@@ -47,7 +47,7 @@ pub(super) fn bind_erasure(
     )?;
     Ok(BoundErasure {
         change,
-        content,
+        content: erased_content,
         versions,
     })
 }

@@ -141,7 +141,7 @@ impl Reader<'_> {
         match (next, &mut self.fraction) {
             (b'0'..=b'9', None) => self.integer.push(next.into()),
             (b'0'..=b'9', Some(digits)) if digits.len() < template.after => {
-                digits.push(next.into())
+                digits.push(next.into());
             }
             (b'.', None) if template.has_point => self.fraction = Some(String::new()),
             (b'+' | b'-', _) if can_end => self.sign = Some(next),

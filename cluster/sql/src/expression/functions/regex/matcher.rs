@@ -140,7 +140,7 @@ impl<'a> Matcher<'a> {
             }
             match next {
                 Some(next) if best.is_none() || !self.threads.is_empty() => {
-                    position += next.len_utf8()
+                    position += next.len_utf8();
                 }
                 _ => return Ok(best),
             }

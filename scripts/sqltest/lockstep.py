@@ -67,7 +67,8 @@ class Result:
 
 
 def judge(expected, actual, is_ordered, is_explain=False):
-    if actual.state in FAILURES:
+    # PostgreSQL reports a few ordinary errors as internal ones.
+    if actual.state in FAILURES and (actual.state, actual.message) != (INTERNAL_ERROR, expected.message):
         return actual.state
     if actual.state != expected.state:
         if actual.state in (UNSUPPORTED, *MISSING):
@@ -172,7 +173,7 @@ class Lockstep:
         for client in pair * has_savepoint:
             client.run("SAVEPOINT lockstep")
         actual = self.subject.run(sql, replay(inputs))
-        if actual.state in (UNSUPPORTED, *FAILURES):
+        if actual.state in (UNSUPPORTED, LOST, HANG, TIMEOUT):
             expected = Answer("skipped")
         elif actual.state and not is_control and self.twin.status == b"I":
             expected = self.probe_twin(twin_sql, inputs)

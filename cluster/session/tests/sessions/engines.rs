@@ -172,7 +172,7 @@ async fn cached_columns_follow_changes() {
     for step in 0..CHANGE_COUNT {
         // Another session reads an earlier snapshot at the same time.
         if step % 8 == 0 {
-            let begin = "COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ";
+            let begin = "COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ; SAVEPOINT s";
             rows(&past, begin).await.unwrap();
             known = None;
         }
@@ -183,6 +183,8 @@ async fn cached_columns_follow_changes() {
             answer,
             "step {step}"
         );
+        // Keeps the snapshot, and releases the table lock for which DDL would wait.
+        rows(&past, "ROLLBACK TO s").await.unwrap();
         let statement = change(&mut random, step);
         rows(&client, &statement).await.unwrap();
         let mut answers = Vec::new();

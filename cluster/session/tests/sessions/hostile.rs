@@ -108,9 +108,11 @@ async fn columns_have_the_names_of_the_snapshot() {
     let (reader, writer) = (server.connect().await, server.connect().await);
     let create = "CREATE TABLE t (x int, y int); INSERT INTO t VALUES (1, 2)";
     rows(&writer, create).await.unwrap();
-    let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t";
+    let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; SAVEPOINT s; SELECT count(*) FROM t";
     rows(&reader, begin).await.unwrap();
     rows(&reader, "PREPARE p AS SELECT * FROM t").await.unwrap();
+    // Keeps the snapshot, and releases the table lock for which DDL would wait.
+    rows(&reader, "ROLLBACK TO s").await.unwrap();
     let swap = "ALTER TABLE t RENAME x TO z; ALTER TABLE t RENAME y TO x;
         ALTER TABLE t RENAME z TO y; ALTER TABLE t ADD COLUMN n int";
     rows(&writer, swap).await.unwrap();

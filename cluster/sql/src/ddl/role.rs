@@ -416,7 +416,7 @@ impl Change<'_> {
         );
         if group == ObjectId::DATABASE_OWNER {
             let message = format!("role \"{group_name}\" cannot have explicit members");
-            return Err(SqlError::new(SqlState::INVALID_GRANT, message));
+            return Err(SqlError::new(SqlState::INTERNAL, message));
         }
         if member == ObjectId::DATABASE_OWNER {
             return invalid(format!(

@@ -52,10 +52,10 @@ pub(crate) use self::optimize::{
 };
 pub use self::plan::Plan;
 pub(crate) use self::plan::{Cte, Frame, SYSTEM_COLUMN_COUNT, SetOperation, SortKey, Values};
-pub(crate) use self::prepare::bind_unoptimized;
 pub use self::prepare::{
     AssignmentTarget, BoundExpression, Portal, Prepared, ResultColumn, bind_expression, prepare,
     prepare_assignment, prepare_query, prepare_view,
 };
+pub(crate) use self::prepare::{bind_unoptimized, prepare_new_view};
 pub use self::run::Run;
 pub(crate) use self::scope::{Level, Scope, ScopeColumn, ScopeRelation};

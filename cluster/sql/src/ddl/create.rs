@@ -11,14 +11,14 @@ use pyralog_types::{EnumError, EnumType, SqlError, SqlState, Text};
 use super::change::Change;
 use super::column::next_position;
 use super::time_literal::fix_view_times;
-use super::tuning::{check_index_tuning, check_table_tuning};
+use super::tuning::{check_index_method, check_index_tuning, check_table_tuning};
 use super::view::stored_query;
 use crate::catalog::{
     Column, Generation, Name, ObjectId, ObjectName, Privileges, Relation, SearchPath, SqlSchema,
     Table, UserType, View, ViewOptions,
 };
 use crate::privilege::forbidden;
-use crate::query::{Run, prepare_query, prepare_view};
+use crate::query::{Run, prepare_new_view, prepare_query, prepare_view};
 use crate::write::{OnCommit, TableRules, Writer};
 
 impl Change<'_> {
@@ -212,6 +212,7 @@ impl Change<'_> {
         self.check_owner(table.id)?;
         self.check_create(table.schema)?;
         self.is_temporary = table.id.is_temporary();
+        check_index_method(syntax)?;
         check_index_tuning(&syntax.tuning)?;
         if let Some(name) = &syntax.name
             && self.relation_exists(table.schema, name, syntax.is_optional)?
@@ -240,7 +241,7 @@ impl Change<'_> {
         let mut options = ViewOptions::default();
         options.set(&syntax.options)?;
         let mut schema = self.target_schema(&syntax.name)?;
-        let mut prepared = prepare_query(&syntax.query, &[], &self.parts().0)?;
+        let mut prepared = prepare_new_view(&syntax.query, &self.parts().0)?;
         if !schema.is_temporary() && prepared.reads_temporary_relations() {
             if syntax.name.schema.is_some() {
                 let message = "cannot create temporary relation in non-temporary schema";
@@ -250,7 +251,7 @@ impl Change<'_> {
             let name = &syntax.name.name;
             self.notice(format!("view \"{name}\" will be a temporary view"));
         } else if !schema.is_temporary() {
-            prepared = prepare_query(&syntax.query, &[], &self.environment())?;
+            prepared = prepare_new_view(&syntax.query, &self.environment())?;
         }
         let existing = self.catalog.relation_in(schema, &syntax.name.name).cloned();
         let existing = match existing {

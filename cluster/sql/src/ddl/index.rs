@@ -9,7 +9,7 @@ use super::column::{check_column_collation, check_plain_columns, has_subquery};
 use super::describe::index_column_names;
 use super::name::relation_name;
 use super::text::{condition_text, expression_text};
-use super::tuning::{check_index_method, check_operator_class};
+use super::tuning::check_operator_class;
 use crate::catalog::{ColumnPosition, Index, IndexColumn, IndexTerm, Name, ObjectId, Table};
 use crate::position::Locate as _;
 use crate::query::BoundExpression;
@@ -118,8 +118,6 @@ impl Change<'_> {
         table: &mut Table,
         syntax: &CreateIndex,
     ) -> Result<ObjectId, SqlError> {
-        check_index_method(syntax)?;
-
         let included = included_columns(table, &syntax.included)?;
         let columns = syntax
             .columns

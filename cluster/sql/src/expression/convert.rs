@@ -187,6 +187,12 @@ pub(crate) fn parse_text(
             Jsonb::check_syntax(text)?;
             Datum::Text(parse_plain(text)?)
         }
+        // PostgreSQL also reads octal and hexadecimal numbers, and takes other texts for 0.
+        SqlType::Xid if !text.parse().is_ok_and(|id: i64| id.to_string() == *text) => {
+            return Err(SqlError::unsupported(
+                "an xid that is not a plain decimal number",
+            ));
+        }
         SqlType::Oid | SqlType::Xid => parse_oid(text)?,
         reference if reference.is_object_reference() => {
             environment.session.count_step()?;

@@ -108,7 +108,16 @@ pub fn prepare_query(
     prepare_with(query, binder, BoundQuery::finish_types)
 }
 
-/// Prepares the query of a view, whoever asks.
+/// Binds the query of a new view. It is not optimized, so its constants fail only when the view is read.
+pub(crate) fn prepare_new_view(
+    query: &Query,
+    environment: &Environment<'_>,
+) -> Result<Prepared, SqlError> {
+    let binder = Binder::new(environment, Vec::new());
+    bind_with(query, binder, BoundQuery::finish_types, Ok)
+}
+
+/// Binds the query of a view, whoever asks. It is not optimized.
 pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepared, SqlError> {
     let environment = Environment {
         search_path: &view.search_path,
@@ -117,7 +126,7 @@ pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepar
     environment.session.charge_binding(&view.query)?;
     let query = parse_query(&view.query)?;
     let binder = Binder::of_definition(&environment);
-    prepare_with(&query, binder, BoundQuery::finish_types)
+    bind_with(&query, binder, BoundQuery::finish_types, Ok)
 }
 
 /// Prepares a query whose columns are written into those of a table: `INSERT … SELECT`, `INSERT …
@@ -162,6 +171,16 @@ fn prepare_with(
     binder: Binder<'_>,
     finish: impl FnOnce(&mut BoundQuery, Context<'_>) -> Result<(), SqlError>,
 ) -> Result<Prepared, SqlError> {
+    let session = binder.environment.session;
+    bind_with(query, binder, finish, |plan| optimize(plan, session))
+}
+
+fn bind_with(
+    query: &Query,
+    binder: Binder<'_>,
+    finish: impl FnOnce(&mut BoundQuery, Context<'_>) -> Result<(), SqlError>,
+    rewrite: impl FnOnce(Plan) -> Result<Plan, SqlError>,
+) -> Result<Prepared, SqlError> {
     let context = Context {
         binder: &binder,
         outer: None,
@@ -180,7 +199,7 @@ fn prepare_with(
     let depth = measure(&mut bound.plan)?;
     let session = binder.environment.session;
     let is_repeatable = !with_reserved_depth(depth, session, || Ok(bound.plan.has_volatile()))?;
-    let plan = with_reserved_depth(depth, session, || optimize(bound.plan, session))?;
+    let plan = with_reserved_depth(depth, session, || rewrite(bound.plan))?;
     let accesses = binder.accesses.take();
     let parameters = binder.into_parameter_types()?;
     Ok(Prepared {

@@ -99,8 +99,12 @@ pub(super) struct EntryChange {
 /// Condition that follows from the change of a row. It goes when the change is undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RowCondition {
-    /// The row refers to this row or index entry.
-    Exists(Arc<[u8]>),
+    /// The row refers to this row or index entry, by a foreign key of its table.
+    Exists {
+        parent: Arc<[u8]>,
+        table: ObjectId,
+        constraint: ObjectId,
+    },
     /// Nothing refers to this former row or index entry, unless it exists again. Index entries of
     /// references begin with the prefix.
     Unreferenced {
@@ -645,12 +649,25 @@ impl WriteSet {
 
     fn to_condition(&self, condition: &RowCondition) -> Result<Option<Condition>, SqlError> {
         Ok(match condition {
-            RowCondition::Exists(key) if self.has_put(key) => None,
-            RowCondition::Exists(key) => Some(Condition::Exists(to_key(key)?)),
+            RowCondition::Exists {
+                parent,
+                table,
+                constraint,
+            } if self.has_put(parent) || self.has_dropped(*table, *constraint) => None,
+            RowCondition::Exists { parent, .. } => Some(Condition::Exists(to_key(parent)?)),
             RowCondition::Unreferenced { parent, .. } if self.has_put(parent) => None,
             RowCondition::Unreferenced { prefix, .. } => {
                 Some(Condition::NoneWithPrefix(to_key(prefix)?))
             }
+        })
+    }
+
+    /// Reports whether the transaction has dropped a constraint.
+    fn has_dropped(&self, table: ObjectId, constraint: ObjectId) -> bool {
+        self.catalog.as_ref().is_some_and(|catalog| {
+            catalog
+                .table(table)
+                .is_none_or(|table| table.constraints.iter().all(|own| own.id != constraint))
         })
     }
 

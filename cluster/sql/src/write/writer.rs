@@ -530,7 +530,11 @@ impl<'a> Writer<'a> {
         let earlier = self.writes.row_change(key);
         for reference in &rules.references {
             if let Referred::Values(values) = reference.referred(new, self.environment) {
-                let condition = RowCondition::Exists(reference.parent_key(&values).into());
+                let condition = RowCondition::Exists {
+                    parent: reference.parent_key(&values).into(),
+                    table: rules.table.id,
+                    constraint: reference.id,
+                };
                 let is_new = old.is_none_or(|old| reference.has_changed(old, new));
                 let is_known = earlier.is_some_and(|change| change.conditions.contains(&condition));
                 if is_new || is_known {

@@ -85,3 +85,30 @@ fn stored_expressions_are_typed_as_in_postgresql() {
          23514 insert into u values (1)",
     );
 }
+
+#[test]
+fn missing_features_are_refused_before_their_values() {
+    check(
+        "0A000 create index on t using brin (a) with (pages_per_range = 2)
+         0A000 select '010'::xid",
+    );
+}
+
+#[test]
+fn constants_of_a_view_fail_when_it_is_read() {
+    check(
+        "00000 create view v as select 1 / 0 as x
+         22012 table v",
+    );
+}
+
+#[test]
+fn dropped_foreign_key_needs_no_parent() {
+    check(
+        "00000 create table child (a int references t initially deferred)
+         00000 begin
+         00000 insert into child values (1)
+         00000 drop table t cascade
+         00000 commit",
+    );
+}

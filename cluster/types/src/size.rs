@@ -104,9 +104,11 @@ fn quoted_bytes(datum: &Datum, quote_bytes: usize) -> usize {
         other => return datum_bytes(other),
     };
     let inner = quote_bytes.saturating_mul(2);
+    // Two quotes, and a comma or the brackets.
+    let frame = inner.saturating_add(2);
     sum(items
         .iter()
-        .map(|item| quoted_bytes(item, inner).saturating_add(inner)))
+        .map(|item| quoted_bytes(item, inner).saturating_add(frame)))
 }
 
 /// Estimates the length of a value as JSON.

@@ -131,8 +131,9 @@ pub(in crate::query) fn targets(
 fn push(
     key: &mut KeyBuilder,
     value: &Datum,
-    (column_type, order): &(ColumnType, ColumnOrder),
+    column: &(ColumnType, ColumnOrder),
 ) -> Result<(), SqlError> {
+    let (column_type, order) = column;
     if !value.has_type(column_type) {
         let message =
             format!("cannot compare a key of type {column_type} with a value of another type");

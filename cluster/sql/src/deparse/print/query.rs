@@ -224,7 +224,7 @@ impl Printer {
             Source::Join(join) => {
                 self.enclosed(!self.is_pretty || item.alias.is_some(), |printer| {
                     printer.join(join);
-                })
+                });
             }
         }
         if let Some(alias) = &item.alias {

@@ -7,7 +7,9 @@ async fn long_and_nested_definitions_can_be_read() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path()).await;
     let client = server.connect().await;
-    let union = "SELECT 1 AS a".to_owned() + &" UNION ALL SELECT 1".repeat(1_900);
+    let union = "SELECT 1 AS a".to_owned() + &" UNION ALL SELECT 1".repeat(950);
+    let too_deep = format!("CREATE VIEW long AS {union} UNION ALL {union}");
+    assert_eq!(failure(&client, &too_deep).await, "54001");
     let mut case = "1".to_owned();
     for _ in 0..20 {
         case = format!("CASE 1 WHEN ({case}) THEN 1 ELSE 0 END");
@@ -89,15 +91,17 @@ async fn long_arguments_take_bounded_time() {
         ),
         ("SELECT gcd(10::numeric ^ 3000, 7::numeric ^ 3000) = 1", "t"),
         (
-            "SELECT length(to_number(repeat('1', 50000), repeat('9', 50000))::text)",
-            "50000",
+            "SELECT length(to_number(repeat('1', 32768), repeat('9', 32768))::text)",
+            "32768",
         ),
     ] {
         let found = rows(&client, statement).await.unwrap();
         assert_eq!(found, expected, "{statement}");
     }
     let date = "SELECT to_date(repeat('1', 200000), repeat('D', 200000))";
-    assert_eq!(failure(&client, date).await, "53400");
+    assert_eq!(failure(&client, date).await, "54000");
+    let number = "SELECT to_number(repeat('1', 50000), repeat('9', 50000))";
+    assert_eq!(failure(&client, number).await, "54000");
     server.stop().await;
 }
 

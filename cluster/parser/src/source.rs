@@ -1,6 +1,6 @@
 //! Preparation of a text for the grammar.
 //!
-//! One pass over the tokens bounds the cost of parsing, which nothing can interrupt, and hides the lexical
+//! A pass over the tokens bounds the cost of parsing, which nothing can interrupt, and hides the lexical
 //! differences between the grammar and PostgreSQL 15:
 //! - words that became keywords later get quotes;
 //! - letters directly behind a number or parameter are an error, as in `0x1F`, and `E'\v'` is the letter;

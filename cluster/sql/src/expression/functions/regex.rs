@@ -5,7 +5,7 @@
 //! matches, so the engine is here: [`parse`] builds a [`tree`], [`automaton`] compiles it, and
 //! [`matcher`] runs it and charges each step.
 //!
-//! One search takes time in proportion to the lengths of text and pattern. Back references and
+//! A search takes time in proportion to the lengths of text and pattern. Back references and
 //! lookaround are refused. Case and character classes are those of the collation `C`: ASCII.
 
 mod automaton;

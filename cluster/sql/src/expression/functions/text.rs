@@ -190,7 +190,7 @@ fn trim(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     }
     let mut rest = text(&arguments[0])?;
     let removed = arguments.get(1).map_or(Ok(" "), text)?;
-    // One bit for each character, up to the largest one.
+    // Bitmap of the characters, up to the largest one.
     let mut bits = vec![
         0_u64;
         removed

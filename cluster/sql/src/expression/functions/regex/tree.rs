@@ -100,7 +100,7 @@ impl Node {
 /// Set of characters.
 #[derive(Debug, Default)]
 pub(super) struct CharacterSet {
-    /// One bit for each character of ASCII.
+    /// Bitmap of the characters of ASCII.
     pub(super) ascii: u128,
     /// Code points beyond ASCII.
     pub(super) ranges: Vec<RangeInclusive<u32>>,

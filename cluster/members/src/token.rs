@@ -9,6 +9,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 use std::str::FromStr;
+use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use pyralog_primitives::{PublicKey, SecretKey};
@@ -25,6 +26,9 @@ use crate::tls::Tls;
 
 /// Start of a token, by which scanners for secrets can recognize it.
 pub const TOKEN_PREFIX: &str = "pyralog-join-";
+/// Time for which a new member repeats a request. Too low: it exits because others join at the same time, or during an
+/// election. Too high: the operator learns late that there is no quorum.
+const JOIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Secret with which one machine can join a cluster, for one hour.
 pub struct JoinToken {
@@ -132,6 +136,24 @@ impl ClusterClient {
     }
 }
 
+/// Sends an idempotent request until a leader answers it.
+async fn request_leader(
+    client: &ClusterClient,
+    request: &Request,
+) -> Result<Response, ChangeClusterError> {
+    let start = Instant::now();
+    loop {
+        match client.change(request).await {
+            Err(ChangeClusterError::NoLeader | ChangeClusterError::Unknown(_))
+                if start.elapsed() < JOIN_TIMEOUT =>
+            {
+                sleep(RETRY_INTERVAL).await
+            }
+            result => return result,
+        }
+    }
+}
+
 impl JoinToken {
     /// Returns the text form, which contains the secret.
     pub fn to_text(&self) -> Zeroizing<String> {
@@ -145,7 +167,7 @@ impl JoinToken {
 
     /// Fails unless the cluster would still admit the holder. Changes nothing.
     pub async fn check(&self) -> Result<(), JoinError> {
-        self.connect().await?.change(&Request::Describe).await?;
+        request_leader(&self.connect().await?, &Request::Describe).await?;
         Ok(())
     }
 
@@ -181,7 +203,8 @@ impl JoinToken {
             peer_address: addresses.peer,
             key: dir.public_key(),
         };
-        let Response::Admitted(admission) = client.change(&Request::Join(member)).await? else {
+        let Response::Admitted(admission) = request_leader(&client, &Request::Join(member)).await?
+        else {
             return Err(ChangeClusterError::unexpected().into());
         };
         if !admission

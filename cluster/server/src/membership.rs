@@ -297,6 +297,10 @@ impl Membership {
             return rejected("the first member has not moved its signing history into the cluster yet; try again".to_owned());
         }
         if let Some(old) = members_of(&status).find(|old| old.peer_address == new.peer_address) {
+            if old.key == new.key && old.client_address == new.client_address {
+                // An earlier attempt of the same member has held the lock.
+                return Ok(());
+            }
             return rejected(format!(
                 "member {0} has the address {1}; if this machine replaces it, first run: pyralog cluster remove {0}",
                 old.number, old.peer_address

@@ -69,6 +69,16 @@ def statements():
     }
 
 
+def hoards():
+    """Returns statements that leave an object in their session. `#` stands for a number."""
+    query = "SELECT " + times(400, "a", " + ") + " FROM t"
+    return {
+        "statements": f"PREPARE p# AS {query}",
+        "plans of views": "PREPARE p# AS TABLE information_schema.columns",
+        "cursors": f"DECLARE c# CURSOR FOR {query}; FETCH c#",
+    }
+
+
 def cast(expression, name):
     if name == "record":
         return expression
@@ -170,6 +180,21 @@ class Checker:
             self.failure_count += 1
             print(f"{'; '.join(sorted(set(problems)))}: {sql[:400]}", flush=True)
 
+    def check_hoard(self, sql):
+        """Lets the sessions collect objects until they are refused. They must then be able to drop them."""
+        for client in self.clients:
+            client.rows("BEGIN")
+            for number in range(1_000):
+                if client.run(sql.replace("#", str(number))).state:
+                    break
+        self.count += 1
+        if self.log_in().state:
+            self.failure_count += 1
+            print(f"another session got no answer: {sql[:400]}", flush=True)
+        for client in reversed(self.clients):
+            client.rows("ROLLBACK")
+            client.rows("DISCARD ALL")
+
     def check_signature(self, signature, extremes, rng, scale):
         template, types = parse(signature)
         for length, count in (SHORT, 20), (LONG, 3), (LONGEST, 1):
@@ -185,7 +210,7 @@ class Checker:
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", help="path of pyralog-node")
-    parser.add_argument("--only", default="", help="select signatures, or `statement NAME`, by a regular expression")
+    parser.add_argument("--only", default="", help="select signatures, `statement NAME` or `hoard NAME` by a regular expression")
     parser.add_argument("--seed", type=int, default=0, help="choose other combinations of arguments")
     parser.add_argument("--scale", type=int, default=1, help="multiply the number of calls")
     args = parser.parse_args()
@@ -205,6 +230,9 @@ def main():
                 checker.check(sql, 0.3)
                 checker.check(sql, 3)
                 checker.check(sql, 3, len(checker.clients))
+        for name, sql in hoards().items():
+            if re.search(args.only, f"hoard {name}"):
+                checker.check_hoard(sql)
         panics = sorted(set(server.panics()))
         peak = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{server.process.pid}/status").read_text())[1])
         print(*panics, f"{checker.count} statements, {checker.failure_count} failures", sep="\n")

@@ -35,8 +35,8 @@ use self::lower::Lowerer;
 use self::scan::TokenKind;
 use self::source::{Origin, Usage};
 
-/// Maximum depth of a tree. Too low: long chains of operators or `UNION`s are refused. Too high: dropping or
-/// comparing a tree overflows the stack.
+/// Maximum depth of a tree, in which a chain of set operations counts half. Too low: long chains of operators or
+/// `UNION`s are refused. Too high: dropping or comparing a tree overflows the stack.
 pub const DEPTH_MAX: usize = 1_000;
 /// Stack that one level of a tree may take. Too low: deep trees overflow the stack. Too high: shallow ones
 /// allocate a stack.
@@ -51,7 +51,12 @@ pub fn parse_statements(text: &str) -> Result<Vec<Syntax>, SqlError> {
 
 /// Like [`parse_statements`], and reserves the memory of the statements in a pool for as long as they exist.
 pub fn parse_statements_in(text: &str, pool: &MemoryPool) -> Result<Vec<Syntax>, SqlError> {
-    Lowerer::new(text, Origin::Client, &Usage::with_pool(pool))?.parse_statements()
+    let usage = Usage::with_pool(pool);
+    let statements = Lowerer::new(text, Origin::Client, &usage)?.parse_statements()?;
+    if !statements.iter().all(Syntax::is_cleanup) {
+        usage.reserve()?;
+    }
+    Ok(statements)
 }
 
 /// Parses a stored query, such as that of a view. The tree has no positions.

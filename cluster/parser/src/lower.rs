@@ -191,7 +191,7 @@ impl<'t> Lowerer<'t> {
         lower: impl FnOnce() -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
         let depth = self.usage.depth.get();
-        if depth + levels > DEPTH_MAX {
+        if depth + levels > DEPTH_MAX + self.usage.set_operation_count.get() / 2 {
             return Err(too_deep());
         }
         self.usage.depth.set(depth + levels);

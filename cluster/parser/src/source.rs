@@ -25,6 +25,9 @@ const TEXT_BYTES_MAX: usize = 16 << 20;
 /// Maximum estimated size of the trees of a text. Too low: long `INSERT`s are refused. Too high: a statement
 /// takes much memory before its limits apply.
 const TREE_BYTES_MAX: usize = 256 << 20;
+/// Size up to which trees are reserved only when they are complete. Too low: a session without memory cannot close its
+/// objects. Too high: many sessions together take memory that nobody counts.
+const UNRESERVED_BYTES_MAX: usize = 64 << 10;
 /// Maximum run of operator characters. Too low: valid operators are refused. Too high: the grammar takes
 /// quadratic time to divide it.
 const OPERATOR_BYTES_MAX: usize = 128;
@@ -47,6 +50,8 @@ pub(crate) struct Usage {
     pub(crate) memory: Option<Arc<Mutex<PoolShare>>>,
     /// Depth of the current node.
     pub(crate) depth: Cell<usize>,
+    /// Number of set operations above the current node.
+    pub(crate) set_operation_count: Cell<usize>,
     /// Greatest depth in the current statement.
     pub(crate) depth_reached: Cell<usize>,
 }
@@ -66,14 +71,23 @@ impl Usage {
         if self.tree_bytes.get() > TREE_BYTES_MAX {
             return Err(too_long());
         }
-        if let Some(memory) = &self.memory {
-            // The plan and its copies follow the trees.
-            memory
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .grow(2 * bytes)?;
+        if self.tree_bytes.get() > UNRESERVED_BYTES_MAX {
+            self.reserve()?;
         }
         Ok(())
+    }
+
+    /// Reserves the counted bytes in the pool, if there is one.
+    pub(crate) fn reserve(&self) -> Result<(), SqlError> {
+        let Some(memory) = &self.memory else {
+            return Ok(());
+        };
+        // The plan replaces the tree of the grammar. A large one also needs room for the copies of the optimizer.
+        let bytes = self.tree_bytes.get();
+        memory
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .resize(bytes + bytes.saturating_sub(UNRESERVED_BYTES_MAX))
     }
 }
 

@@ -131,7 +131,7 @@ fn deep_trees_work_or_are_refused() {
         ("select ", "", "a", "[1]"),
         ("select ", "not ", "a", ""),
         ("select ", "f() over (order by ", "a", ")"),
-        ("select ", "", "", " union select"),
+        ("select ", "", "", " union select union select"),
         ("select from ", "", "t", " natural join t"),
         ("select group by ", "grouping sets (", "a", ")"),
         ("", "with a as (", "select", ") select"),

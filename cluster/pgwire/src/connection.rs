@@ -28,7 +28,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use self::extended::Portal;
+use self::extended::{NamedStatement, Portal};
 pub(crate) use self::rows::BATCH_ROWS_MAX;
 use crate::error::{Severity, SqlError};
 use crate::interrupt::{Cause, Interrupt};
@@ -48,7 +48,7 @@ pub(crate) struct Connection<'stream, S: Session> {
     limits: Limits,
     idle_timeout: Option<Duration>,
     /// Statements; `None` for an empty query.
-    statements: NamedObjects<Option<Arc<Prepared<S::Statement>>>>,
+    statements: NamedObjects<NamedStatement<S>>,
     portals: NamedObjects<Portal<S>>,
     /// Values of [`REPORTED_SETTINGS`] that the client knows.
     reported: [Option<String>; REPORTED_SETTINGS.len()],

@@ -211,7 +211,7 @@ fn join_group(
         .map(|&(one, two)| vec![one, two])
         .collect();
     let mut leaves: Vec<_> = leaves.into_iter().map(Some).collect();
-    for pair in join_order(inputs, &equalities) {
+    for pair in join_order(inputs, equalities) {
         let [left, right] =
             pair.map(|side| leaves[side].take().expect("a relation is joined once"));
         let keys = keys_between(&group.keys, &left, &right);

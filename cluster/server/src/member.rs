@@ -180,7 +180,7 @@ impl PyramidMember {
                         return drop(socket.take());
                     }
                     () = self.wait_for_snapshot_or_failure(|| leadership.is_finished()) => {}
-                    stopped = watched.watch_disk() => failure = Some(stopped),
+                    stopped = watched.watch_disk(Some(number)) => failure = Some(stopped),
                 }
                 gateway.close().await;
             };

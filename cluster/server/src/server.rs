@@ -176,7 +176,7 @@ impl Server {
                 let stop = async move {
                     tokio::select! {
                         () = stop => {}
-                        stopped = watched.watch_disk() => drop(failed.send(stopped)),
+                        stopped = watched.watch_disk(None) => drop(failed.send(stopped)),
                     }
                     tasks.shutdown().await;
                 };

@@ -111,7 +111,7 @@ impl ClientSession {
         }
         let snapshot = transaction.snapshot()?;
         let catalog = self.catalog(&snapshot);
-        let limits = self.client.database.limits();
+        let limits = self.client.limits();
         self.with_environment(&catalog, &snapshot.rows, |environment, writes| {
             let writes = Arc::make_mut(writes.expect("the transaction has begun"));
             drop_on_commit(limits, environment, writes)
@@ -169,7 +169,7 @@ impl ClientSession {
         }
         Box::pin(self.repeat_until_locked(|session, snapshot| {
             let catalog = session.catalog(snapshot);
-            let limits = session.client.database.limits();
+            let limits = session.client.limits();
             session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                 let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                 check_deferred(limits, environment, writes)

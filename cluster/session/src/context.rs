@@ -12,6 +12,7 @@ use pyralog_pgwire::{Interrupt, ScramVerifier};
 use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Privileges, Relation, Sequence};
 use pyralog_sql::lock::{LockStatus, RowLockOutcome, RowLockRequest, TableLock};
+use pyralog_sql::query::Limits;
 use pyralog_sql::{
     ConnectedClient, CursorStatus, Environment, IsolationLevel, LockStrength, LockWait, Required,
     Route, Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation,
@@ -28,6 +29,7 @@ use crate::leader::{
 };
 use crate::locking::LockedRows;
 use crate::locks::{LockScope, LockTarget};
+use crate::memory::statement_limits;
 use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
 use crate::settings::{RESTRICTED, SessionSettings};
@@ -49,6 +51,8 @@ const PLAN_BYTES_PER_TEXT_BYTE: usize = 32;
 /// Identity of a session.
 pub(crate) struct Client {
     pub(crate) database: Database,
+    /// Pool of the server, with the allowance of the session.
+    pub(crate) memory: MemoryPool,
     pub(crate) process_id: i32,
     pub(crate) interrupt: Interrupt,
     pub(crate) leader: Arc<LeaderClient>,
@@ -59,6 +63,11 @@ pub(crate) struct Client {
 }
 
 impl Client {
+    /// Returns the limits of a statement.
+    pub(crate) fn limits(&self) -> Limits {
+        statement_limits(&self.memory)
+    }
+
     /// Converts the error of a statement. If it was canceled, names the cause: cancel request, timeout or shutdown.
     pub(crate) fn convert_error(&self, error: SqlError) -> pyralog_pgwire::SqlError {
         let cause = self.interrupt.check().err();
@@ -545,12 +554,12 @@ impl pyralog_sql::Session for Context<'_> {
 
     fn reserve_plan(&self, bytes: usize) -> Result<(), SqlError> {
         let mut memory = self.binding_memory.borrow_mut();
-        let memory = memory.get_or_insert_with(|| self.client.database.memory().share());
+        let memory = memory.get_or_insert_with(|| self.client.memory.share());
         memory.grow(bytes)
     }
 
     fn memory_pool(&self) -> Option<&MemoryPool> {
-        Some(self.client.database.memory())
+        Some(&self.client.memory)
     }
 
     fn count_step(&self) -> Result<(), SqlError> {

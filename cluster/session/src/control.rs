@@ -234,7 +234,7 @@ impl ClientSession {
                 let (snapshot, bound) = self.lock_and_bind(statement).await?;
                 let query = bound.statement.query();
                 let query = query.ok_or_else(|| unsupported("this COPY"))?;
-                let query = self.open(query, parameters, snapshot, None);
+                let query = self.open(query, bound.cursor_bytes, parameters, snapshot, None)?;
                 Ok(Execution::CopyOut {
                     columns: columns(&query.columns, &query.catalog),
                     cursor: Cursor(CursorRows::Query(Box::new(query))),
@@ -275,7 +275,13 @@ impl ClientSession {
         let (snapshot, bound) = self.lock_and_bind(statement).await?;
         let query = bound.statement.query();
         let query = query.ok_or_else(|| unsupported("this EXPLAIN"))?;
-        let query = self.open(query, parameters.to_vec(), snapshot, None);
+        let query = self.open(
+            query,
+            bound.cursor_bytes,
+            parameters.to_vec(),
+            snapshot,
+            None,
+        )?;
         let types = bound.statement.parameters();
         let engine = if has_engine {
             self.explain_engine(&query, explained, (types, parameters))
@@ -346,7 +352,7 @@ impl ClientSession {
         let mut values = Vec::new();
         if let Some(arguments) = arguments {
             let snapshot = self.begin().snapshot()?;
-            let (catalog, limits) = (self.catalog(&snapshot), self.client.database.limits());
+            let (catalog, limits) = (self.catalog(&snapshot), self.client.limits());
             values = self.with_environment(&catalog, &snapshot.rows, |environment, _| {
                 let query =
                     prepare_arguments(arguments, targets, own.statement.parameters(), environment)?;
@@ -433,7 +439,7 @@ impl ClientSession {
         }
         self.repeat_until_locked(|session, snapshot| {
             let catalog = session.catalog(snapshot);
-            let limits = session.client.database.limits();
+            let limits = session.client.limits();
             session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                 let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                 discard_temporary(limits, environment, writes)
@@ -502,7 +508,7 @@ impl ClientSession {
             SessionCommand::SetConstraints { names, is_deferred } => {
                 Box::pin(self.repeat_until_locked(|session, snapshot| {
                     let catalog = session.catalog(snapshot);
-                    let limits = session.client.database.limits();
+                    let limits = session.client.limits();
                     session.with_environment(&catalog, &snapshot.rows, |environment, writes| {
                         let writes = Arc::make_mut(writes.expect("the transaction has begun"));
                         set_constraints(names, *is_deferred, limits, environment, writes)
@@ -633,7 +639,7 @@ impl ClientSession {
                 let (snapshot, bound) = self.lock_and_bind(statement).await?;
                 let query = bound.statement.query();
                 let query = query.ok_or_else(|| unsupported("a cursor for this statement"))?;
-                let query = self.open(query, parameters, snapshot, None);
+                let query = self.open(query, bound.cursor_bytes, parameters, snapshot, None)?;
                 let cursor = DeclaredCursor {
                     opened_at: self.client.database.next_number(),
                     columns: columns(&query.columns, &query.catalog),
@@ -704,7 +710,7 @@ impl ClientSession {
             ));
         };
         let mut found = Vec::new();
-        let mut memory = self.client.database.memory().share();
+        let mut memory = self.client.memory.share();
         let (mut row_count, mut bytes) = (0, 0);
         while row_count < count {
             let batch = self.fetch_rows(&mut cursor, count - row_count)?;

@@ -45,6 +45,8 @@ pub(crate) struct OpenQuery {
     /// Set until the first rows are there, if another engine may run the query.
     pub(crate) candidate: Option<Candidate>,
     pub(crate) columns: Arc<[ResultColumn]>,
+    /// Memory of the plan, which may outlive its statement.
+    pub(crate) _memory: PoolShare,
 }
 
 impl Cursor {

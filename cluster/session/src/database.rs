@@ -26,7 +26,6 @@ use pyralog_pyramid::{
 use pyralog_query::QueryEngine;
 use pyralog_records::{SecretSeed, TransactionNumber};
 use pyralog_sql::catalog::{Catalog, Name};
-use pyralog_sql::query::Limits;
 use pyralog_sql::write::{CommandParts, Origin};
 use pyralog_types::command::{
     Command, CommandId, CommandNumber, ErasedContent, SessionId, TableId, Write,
@@ -43,7 +42,7 @@ use crate::disk::{DiskAlarm, disk_full};
 use crate::external::{DatabaseRows, ExternalTables};
 use crate::kind::{DatabaseKind, Local, Replicated, Topology};
 use crate::leader::{Gateway, LeaderService, PeerNotification};
-use crate::memory::{large_read_options, new_pool, statement_limits};
+use crate::memory::{large_read_options, new_pool};
 use crate::monitor::{Monitor, Observer};
 use crate::notifications::Notifications;
 use crate::session::ClientSession;
@@ -364,11 +363,6 @@ impl Database {
     /// Returns the memory that all sessions share.
     pub(crate) fn memory(&self) -> &MemoryPool {
         &self.local().0.memory
-    }
-
-    /// Returns the limits of a statement.
-    pub(crate) fn limits(&self) -> Limits {
-        statement_limits(self.memory())
     }
 
     pub(crate) fn topology(&self) -> Topology<'_> {

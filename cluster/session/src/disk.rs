@@ -30,24 +30,22 @@ const REPORT_LIFETIME: Duration = Duration::from_secs(2);
 pub(crate) struct DiskAlarm {
     /// Whether the log says that the disk of this server is full.
     is_logged: AtomicBool,
-    /// Time at which a member last reported a full disk.
-    reported_at: Mutex<Option<Instant>>,
+    /// Member that last reported a full disk, and the time of its report.
+    report: Mutex<Option<(u16, Instant)>>,
 }
 
 impl DiskAlarm {
-    pub(crate) fn on_report(&self, now: Instant) {
-        *self.reported_at() = Some(now);
+    pub(crate) fn on_report(&self, member: u16, now: Instant) {
+        *self.report() = Some((member, now));
     }
 
-    fn is_reported(&self, now: Instant) -> bool {
-        self.reported_at()
-            .is_some_and(|time| now < time + REPORT_LIFETIME)
+    fn full_member(&self, now: Instant) -> Option<u16> {
+        let (member, time) = (*self.report())?;
+        (now < time + REPORT_LIFETIME).then_some(member)
     }
 
-    fn reported_at(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.reported_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn report(&self) -> MutexGuard<'_, Option<(u16, Instant)>> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -55,8 +53,12 @@ impl Database {
     /// Admits a command of this length, unless a disk of the cluster is full.
     pub(crate) fn claim_space(&self, length: usize) -> Result<SpaceClaim<'_>, SqlError> {
         let claim = self.claim_local_space(length)?;
-        if self.disk_alarm().is_reported(Instant::now()) {
-            return Err(disk_full("the disk of a member of the cluster is full"));
+        if let Some(member) = self.disk_alarm().full_member(Instant::now()) {
+            return Err(
+                disk_full(format!("the disk of member {member} is full")).with_hint(
+                    "Free disk space on that member, or stop it. Writes resume without a restart.",
+                ),
+            );
         }
         Ok(claim)
     }
@@ -78,17 +80,23 @@ impl Database {
         claim.map_err(disk_full)
     }
 
-    /// Watches the free space. Returns after a failed write; then the server must exit.
-    pub async fn watch_disk(&self) -> StoreStopped {
+    /// Watches the free space of a single server or a member. Returns after a failed write; then the server must exit.
+    pub async fn watch_disk(&self, member: Option<u16>) -> StoreStopped {
         loop {
             if let Some(stopped) = self.pyramid().stopped() {
                 error!("{stopped}");
                 return stopped.clone();
             }
-            if self.claim_local_space(0).is_err() && self.gateway().is_some() {
+            if self.claim_local_space(0).is_err()
+                && let Some(member) = member
+            {
                 let leader = LeaderClient::new(self.clone(), 0, Interrupt::default());
                 // The next check repeats a report that has failed.
-                let _ = timeout(REPORT_LIFETIME, leader.call(Operation::ReportFullDisk)).await;
+                let _ = timeout(
+                    REPORT_LIFETIME,
+                    leader.call(Operation::ReportFullDisk(member)),
+                )
+                .await;
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -116,9 +124,10 @@ mod tests {
         database.set_superuser_password("one").await.unwrap();
 
         let (alarm, now) = (database.disk_alarm(), Instant::now());
-        alarm.on_report(now + Duration::from_hours(1));
+        alarm.on_report(3, now + Duration::from_hours(1));
         let error = database.set_superuser_password("two").await.unwrap_err();
         assert_eq!(error.code(), "53100");
+        assert_eq!(error.message(), "the disk of member 3 is full");
         assert!(
             database
                 .find_password("postgres")
@@ -127,7 +136,7 @@ mod tests {
                 .matches("one")
         );
 
-        alarm.on_report(now.checked_sub(REPORT_LIFETIME).unwrap());
+        alarm.on_report(3, now.checked_sub(REPORT_LIFETIME).unwrap());
         database.set_superuser_password("two").await.unwrap();
     }
 }

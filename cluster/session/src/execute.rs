@@ -88,7 +88,8 @@ impl ClientSession {
         match bound.statement.kind() {
             StatementKind::Query(query) => {
                 let candidate = self.candidate(statement, &parameters);
-                let query = self.open(query, parameters, snapshot, candidate);
+                let query =
+                    self.open(query, bound.cursor_bytes, parameters, snapshot, candidate)?;
                 Ok(Execution::Rows {
                     cursor: Cursor(CursorRows::Query(Box::new(query))),
                     tag: CommandTag::with_rows("SELECT", 0),
@@ -125,11 +126,7 @@ impl ClientSession {
                 if bound.statement.columns().is_none() {
                     return Ok(Execution::Complete(tag));
                 }
-                let mut memory = self
-                    .client
-                    .database
-                    .memory()
-                    .reserve(rows_bytes(&result.rows))?;
+                let mut memory = self.client.memory.reserve(rows_bytes(&result.rows))?;
                 self.with_environment(&bound.catalog, &snapshot.rows, |environment, _| {
                     let mut rows = result.rows.iter_mut();
                     rows.try_for_each(|row| {
@@ -151,19 +148,21 @@ impl ClientSession {
     pub(crate) fn open(
         &mut self,
         query: &PreparedQuery,
+        cursor_bytes: usize,
         parameters: Vec<Datum>,
         snapshot: Arc<Snapshot>,
         candidate: Option<Candidate>,
-    ) -> OpenQuery {
-        let mut limits = self.client.database.limits();
+    ) -> Result<OpenQuery, SqlError> {
+        let memory = self.client.memory.reserve(cursor_bytes)?;
+        let mut limits = self.client.limits();
         if let Some(candidate) = &candidate {
             limits.work_units = candidate.first_work_units();
         }
         let catalog = self.catalog(&snapshot);
-        let text_memory = self.client.database.memory().share();
+        let text_memory = self.client.memory.share();
         let transaction = self.begin();
         let writes = &transaction.writes;
-        OpenQuery {
+        Ok(OpenQuery {
             transaction: transaction.number,
             snapshot,
             catalog,
@@ -172,7 +171,8 @@ impl ClientSession {
             text_memory,
             candidate,
             columns: query.columns().into(),
-        }
+            _memory: memory,
+        })
     }
 
     /// Returns the next rows of a query.
@@ -214,7 +214,7 @@ impl ClientSession {
             .as_ref()
             .is_err_and(|error| error.code() == SqlState::LIMIT_EXCEEDED.code());
         if !is_long {
-            let limits = self.client.database.limits();
+            let limits = self.client.limits();
             query.portal.set_work_limit(limits.work_units);
             return batch;
         }
@@ -223,7 +223,7 @@ impl ClientSession {
                 self.client.database.monitor().on_large_read();
                 portal
             }
-            None => candidate.restart(self.client.database.limits())?,
+            None => candidate.restart(self.client.limits())?,
         };
         self.next_batch(query, row_count_max)
     }

@@ -99,7 +99,7 @@ impl ClientSession {
         if let Some(distribution) = distribution {
             self.report_tasks(&distribution);
         }
-        Ok(Some(prepared.open(sources, database.limits())))
+        Ok(Some(prepared.open(sources, self.client.limits())))
     }
 }
 

@@ -8,6 +8,7 @@ use pyralog_sql::catalog::Catalog;
 use pyralog_sql::{
     SessionCommand, SqlType, StatementKind, Syntax, TypeModifier, prepare_statement,
 };
+use pyralog_types::PoolShare;
 use pyralog_types::storage::EmptyStorage;
 
 use crate::database::Snapshot;
@@ -16,10 +17,6 @@ use crate::transaction::Transaction;
 use crate::types::{columns, find_type, type_info};
 
 use crate::session::ClientSession;
-
-/// Size up to which a finished plan keeps no share of the pool. Too low: the statement caches of drivers exhaust
-/// the pool. Too high: prepared statements fill the memory.
-const FREE_PLAN_BYTES_MAX: usize = 64 << 10;
 
 impl ClientSession {
     /// Resolves names and types.
@@ -103,9 +100,8 @@ impl ClientSession {
             catalog: Arc::clone(catalog),
             search_path: Arc::clone(&self.settings.current.search_path),
             role: self.settings.current.current_role().id,
-            _memory: memory
-                .filter(|memory| memory.bytes() > FREE_PLAN_BYTES_MAX)
-                .map(Arc::new),
+            cursor_bytes: syntax.reserved_bytes() / 2 + memory.as_ref().map_or(0, PoolShare::bytes),
+            _memory: memory.map(Arc::new),
         })
     }
 

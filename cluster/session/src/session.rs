@@ -18,8 +18,7 @@ use pyralog_sql::catalog::{Catalog, Name, Role};
 use pyralog_sql::ddl::add_temporary;
 use pyralog_sql::write::{RecordedStorage, WriteSet};
 use pyralog_sql::{
-    ConnectedClient, Environment, IsolationLevel, StatementStatus, Syntax, parse_statements,
-    parse_statements_in,
+    ConnectedClient, Environment, IsolationLevel, StatementStatus, Syntax, parse_statements_in,
 };
 use pyralog_types::storage::Storage;
 use pyralog_types::{Datum, MemoryPool, PoolShare, TimeZone};
@@ -39,7 +38,7 @@ use crate::statement::Statement;
 use crate::transaction::Transaction;
 use crate::write::Input;
 
-/// Length up to which a text is parsed without a hand-over to another thread, and outside of the memory pool.
+/// Length up to which a text is parsed without a hand-over to another thread.
 /// Too low: hand-overs take more time than parsing. Too high: other sessions wait.
 const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
@@ -130,6 +129,7 @@ impl ClientSession {
                     login.process_id,
                     interrupt.clone(),
                 )),
+                memory: database.memory().for_session(),
                 database,
                 process_id: login.process_id,
                 interrupt,
@@ -163,14 +163,8 @@ impl ClientSession {
     pub(crate) fn begin(&mut self) -> &mut Transaction {
         let (client, settings) = (&self.client, &self.settings);
         let temporary = &mut self.temporary;
-        self.transaction.get_or_insert_with(|| {
-            Transaction::new(
-                &client.database,
-                Arc::clone(&client.leader),
-                settings,
-                temporary.take(),
-            )
-        })
+        self.transaction
+            .get_or_insert_with(|| Transaction::new(client, settings, temporary.take()))
     }
 
     /// Ends the transaction, and keeps the temporary objects.
@@ -348,7 +342,7 @@ impl pyralog_pgwire::Session for ClientSession {
     type Cursor = ClientCursor;
 
     fn memory_pool(&self) -> Option<MemoryPool> {
-        Some(self.client.database.memory().clone())
+        Some(self.client.memory.clone())
     }
 
     fn on_message(&mut self) {
@@ -376,10 +370,11 @@ impl pyralog_pgwire::Session for ClientSession {
         let start = Instant::now();
         self.running = None;
         self.text = excerpt(sql);
+        let parse = || parse_statements_in(sql, &self.client.memory);
         let parsed = if sql.len() > SHORT_TEXT_BYTES_MAX {
-            block_in_place(|| parse_statements_in(sql, self.client.database.memory()))
+            block_in_place(parse)
         } else {
-            parse_statements(sql)
+            parse()
         };
         self.is_implicit_block = parsed.as_ref().is_ok_and(|statements| statements.len() > 1);
         parsed.map_err(|error| self.on_invalid_statement(error.into(), start))

@@ -31,7 +31,9 @@ pub(crate) struct Bound {
     pub(crate) search_path: Arc<SearchPath>,
     /// Role whose privileges were checked.
     pub(crate) role: ObjectId,
-    /// Memory of a large plan.
+    /// Estimated size of an execution, which keeps the plan and has a state for each of its nodes.
+    pub(crate) cursor_bytes: usize,
+    /// Memory of the plan.
     pub(crate) _memory: Option<Arc<PoolShare>>,
 }
 

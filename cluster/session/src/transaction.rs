@@ -9,6 +9,7 @@ use pyralog_sql::write::{ReadSet, Savepoint, WriteSet};
 use pyralog_sql::{IsolationLevel, TransactionModes};
 use pyralog_types::Timestamp;
 
+use crate::context::Client;
 use crate::database::{Database, Snapshot, now};
 use crate::leader::LeaderClient;
 use crate::locking::LockedRows;
@@ -86,18 +87,18 @@ pub(crate) struct RollbackPoint {
 impl Transaction {
     /// Begins a transaction. `temporary` has the temporary objects of the session.
     pub(crate) fn new(
-        database: &Database,
-        leader: Arc<LeaderClient>,
+        client: &Client,
         settings: &SessionSettings,
         temporary: Option<Arc<WriteSet>>,
     ) -> Self {
+        let database = &client.database;
         database.monitor().on_transaction_start();
         let isolation = settings
             .current
             .get_override("default_transaction_isolation");
         let isolation = isolation.and_then(IsolationLevel::from_name);
         Self {
-            leader,
+            leader: Arc::clone(&client.leader),
             number: database.next_number(),
             time: now().0,
             is_block: false,
@@ -109,9 +110,9 @@ impl Transaction {
             has_snapshot: false,
             writes: temporary.unwrap_or_else(|| {
                 // The commit copies the changes outside of the pool.
-                let bytes_max = CHANGES_BYTES_MAX.min(database.memory().limit() / 2);
+                let bytes_max = CHANGES_BYTES_MAX.min(client.memory.limit() / 2);
                 let writes = WriteSet::new(database.origin().clone(), bytes_max);
-                Arc::new(writes.with_pool(database.memory()))
+                Arc::new(writes.with_pool(&client.memory))
             }),
             reads: ReadSet::default(),
             queried: BTreeSet::new(),

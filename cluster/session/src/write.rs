@@ -83,7 +83,7 @@ impl ClientSession {
             return Err(read_only("SELECT FOR UPDATE").into());
         }
         let before = self.begin().writes.savepoint();
-        let limits = self.client.database.limits();
+        let limits = self.client.limits();
         let result =
             self.with_environment(&bound.catalog, &snapshot.rows, |environment, writes| {
                 let writes = Arc::make_mut(writes.expect("the transaction has begun"));

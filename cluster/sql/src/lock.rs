@@ -137,6 +137,10 @@ pub fn explicit_locks(
         environment.check_schema(schema)?;
     }
     let Some(relation) = catalog.find_relation(name, environment.search_path) else {
+        let schema = name.schema.as_deref().unwrap_or("pg_catalog");
+        if environment.system.relation(schema, &name.name).is_some() {
+            return Err(SqlError::unsupported("locking a system relation"));
+        }
         let message = format!("relation \"{name}\" does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
     };

@@ -1,6 +1,6 @@
 //! Statements.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use pyralog_types::Name;
 
@@ -38,6 +38,31 @@ impl Syntax {
             Node::Session(command) => Some(command),
             _ => None,
         }
+    }
+
+    /// Returns the bytes that the statements of its text have reserved.
+    pub fn reserved_bytes(&self) -> usize {
+        self.memory.as_ref().map_or(0, |memory| {
+            memory
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .bytes()
+        })
+    }
+
+    /// Reports whether the statement ends a transaction or closes objects of the session.
+    pub(crate) fn is_cleanup(&self) -> bool {
+        matches!(
+            self.session_command(),
+            Some(
+                SessionCommand::Commit(_)
+                    | SessionCommand::Rollback(_)
+                    | SessionCommand::RollbackTo(_)
+                    | SessionCommand::Close(_)
+                    | SessionCommand::Deallocate(_)
+                    | SessionCommand::Discard(_)
+            )
+        )
     }
 
     /// Returns the name of a definition or maintenance statement that cannot run in a transaction block.

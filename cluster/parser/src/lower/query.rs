@@ -113,10 +113,13 @@ impl Lowerer<'_> {
                 return rows.map(QueryBody::Values);
             }
         };
+        self.usage.set_operation_count.update(|count| count + 1);
+        let left = self.subquery(node.larg().ok_or_else(unexpected)?, can_have_into)?;
+        self.usage.set_operation_count.update(|count| count - 1);
         Ok(QueryBody::SetOperation {
             operator,
             is_all: node.all,
-            left: self.subquery(node.larg().ok_or_else(unexpected)?, can_have_into)?,
+            left,
             right: self.query(node.rarg().into())?,
         })
     }

@@ -29,6 +29,17 @@ use crate::value::{Format, decode_binary, decode_text};
 /// Size up to which the parameters of a portal take no share of the pool. Too low: ordinary statements are slower.
 /// Too high: many portals take memory that nobody counts.
 const UNRESERVED_BYTES_MAX: usize = 256;
+/// Estimated size of a named statement or portal, without its texts and its plan.
+const OBJECT_BYTES: usize = 1 << 10;
+/// Estimated size of a parameter, without its content.
+const PARAMETER_BYTES: usize = 128;
+
+/// Result of the message `Parse`.
+pub(super) struct NamedStatement<S: Session> {
+    /// `None` for an empty query.
+    prepared: Option<Arc<Prepared<S::Statement>>>,
+    _memory: Reservation,
+}
 
 /// Statement with its parameters, and how far it was executed.
 pub(super) struct Portal<S: Session> {
@@ -36,6 +47,7 @@ pub(super) struct Portal<S: Session> {
     statement: Option<Arc<Prepared<S::Statement>>>,
     result_formats: Vec<i16>,
     state: PortalState<S::Cursor>,
+    _memory: Reservation,
     _parameter_memory: Reservation,
 }
 
@@ -80,6 +92,7 @@ impl<S: Session> Connection<'_, S> {
         }
         let bytes = name.len() + parse.query.len();
         self.statements.check_room(bytes)?;
+        let memory = self.reserve_object(&name, bytes + PARAMETER_BYTES * parse.type_oids.len())?;
         let mut parsed = self.session.parse(&parse.query)?;
         if parsed.len() > 1 {
             let message = "cannot insert multiple commands into a prepared statement";
@@ -101,10 +114,24 @@ impl<S: Session> Connection<'_, S> {
             let statement = statement.as_ref().map(|prepared| &prepared.statement);
             self.session.on_statement_named(&name, statement);
         }
-        self.statements.insert(name, statement.map(Arc::new), bytes);
+        let statement = NamedStatement {
+            prepared: statement.map(Arc::new),
+            _memory: memory,
+        };
+        self.statements.insert(name, statement, bytes);
         self.put_events()?;
         self.stream
             .put(&PgWireBackendMessage::ParseComplete(ParseComplete::new()))
+    }
+
+    /// Reserves the memory of a statement or portal, unless it is the unnamed one, which the next one replaces.
+    fn reserve_object(&self, name: &str, bytes: usize) -> Result<Reservation, SqlError> {
+        if name.is_empty() {
+            return Ok(Reservation::default());
+        }
+        let mut memory = Reservation::new(self.session.memory_pool().as_ref());
+        memory.resize(OBJECT_BYTES + 2 * name.len() + bytes)?;
+        Ok(memory)
     }
 
     fn on_bind(&mut self, bind: Bind) -> Result<(), Failure> {
@@ -132,6 +159,9 @@ impl<S: Session> Connection<'_, S> {
         let values = bind.parameters.iter().flatten();
         let bytes = name.len() + values.map(Bytes::len).sum::<usize>();
         self.portals.check_room(bytes)?;
+        let formats_bytes = size_of_val(&*bind.result_column_format_codes);
+        let object_memory =
+            self.reserve_object(&name, formats_bytes + PARAMETER_BYTES * types.len())?;
 
         let time_zone = self.session.time_zone();
         let codes = &bind.parameter_format_codes;
@@ -167,6 +197,7 @@ impl<S: Session> Connection<'_, S> {
             statement,
             result_formats: bind.result_column_format_codes,
             state: PortalState::Bound(parameters),
+            _memory: object_memory,
             _parameter_memory: memory,
         };
         self.portals.insert(name, portal, bytes);
@@ -179,14 +210,17 @@ impl<S: Session> Connection<'_, S> {
         name: Option<&str>,
     ) -> Result<Option<Arc<Prepared<S::Statement>>>, SqlError> {
         let name = name.unwrap_or_default();
-        self.statements.get(name).cloned().ok_or_else(|| {
-            let message = if name.is_empty() {
-                "unnamed prepared statement does not exist".to_owned()
-            } else {
-                format!("prepared statement \"{name}\" does not exist")
-            };
-            SqlError::new("26000", message)
-        })
+        self.statements
+            .get(name)
+            .map(|statement| statement.prepared.clone())
+            .ok_or_else(|| {
+                let message = if name.is_empty() {
+                    "unnamed prepared statement does not exist".to_owned()
+                } else {
+                    format!("prepared statement \"{name}\" does not exist")
+                };
+                SqlError::new("26000", message)
+            })
     }
 
     fn on_describe(&mut self, describe: &Describe) -> Result<(), Failure> {

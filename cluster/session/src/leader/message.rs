@@ -87,8 +87,8 @@ pub(crate) enum Operation {
     ProveLatestRecord(LeafIndex),
     /// Calls [`pyralog_pyramid::Pyramid::archive_step`].
     Archive(Box<ArchiveRun>),
-    /// Makes the leader refuse commits for a moment.
-    ReportFullDisk,
+    /// Makes the leader refuse commits for a moment, because of the member with this number.
+    ReportFullDisk(u16),
 }
 
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]

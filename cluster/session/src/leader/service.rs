@@ -162,7 +162,9 @@ impl LeaderService {
                 let anchored = self.cancelable(owner, database.anchor_requests().request());
                 anchored.await.ok_or_else(canceled)??;
             }
-            Operation::ReportFullDisk => database.disk_alarm().on_report(std::time::Instant::now()),
+            Operation::ReportFullDisk(member) => database
+                .disk_alarm()
+                .on_report(member, std::time::Instant::now()),
             Operation::Archive(mut run) => {
                 database
                     .pyramid()

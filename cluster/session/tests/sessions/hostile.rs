@@ -7,7 +7,7 @@ async fn long_and_nested_definitions_can_be_read() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path()).await;
     let client = server.connect().await;
-    let union = "SELECT 1 AS a".to_owned() + &" UNION ALL SELECT 1".repeat(950);
+    let union = "SELECT 1 AS a".to_owned() + &" UNION ALL SELECT 1".repeat(1_900);
     let too_deep = format!("CREATE VIEW long AS {union} UNION ALL {union}");
     assert_eq!(failure(&client, &too_deep).await, "54001");
     let mut case = "1".to_owned();
@@ -91,8 +91,8 @@ async fn long_arguments_take_bounded_time() {
         ),
         ("SELECT gcd(10::numeric ^ 3000, 7::numeric ^ 3000) = 1", "t"),
         (
-            "SELECT length(to_number(repeat('1', 32768), repeat('9', 32768))::text)",
-            "32768",
+            "SELECT length(to_number(repeat('1', 50000), repeat('9', 50000))::text)",
+            "50000",
         ),
     ] {
         let found = rows(&client, statement).await.unwrap();
@@ -100,7 +100,7 @@ async fn long_arguments_take_bounded_time() {
     }
     let date = "SELECT to_date(repeat('1', 200000), repeat('D', 200000))";
     assert_eq!(failure(&client, date).await, "54000");
-    let number = "SELECT to_number(repeat('1', 50000), repeat('9', 50000))";
+    let number = "SELECT to_number(repeat('1', 70000), repeat('9', 70000))";
     assert_eq!(failure(&client, number).await, "54000");
     server.stop().await;
 }
@@ -142,5 +142,46 @@ async fn sequences_reach_their_bounds() {
         assert_eq!(next.unwrap(), expected.to_string());
     }
     assert_eq!(failure(&client, "SELECT nextval('s')").await, "2200H");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn edge_cases_have_the_answers_of_postgres() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let client = server.connect().await;
+    rows(&client, "CREATE SEQUENCE s; CREATE TABLE t (); INSERT INTO t DEFAULT VALUES; CREATE TYPE e AS ENUM ('a', 'm', 'z')").await.unwrap();
+    let labels = (0..100).map(|number| format!("ALTER TYPE e ADD VALUE 'b{:02}' AFTER 'a'; ALTER TYPE e ADD VALUE 'n{number:02}' BEFORE 'z'", 99 - number));
+    rows(&client, &labels.collect::<Vec<_>>().join(";"))
+        .await
+        .unwrap();
+    for (statement, expected) in [
+        ("SELECT nextval('s') BETWEEN 1 AND 1", "f"),
+        (
+            "SELECT nextval('s') IN (a, a + 1) FROM generate_series(2, 2) a",
+            "f",
+        ),
+        ("SELECT '2020-01-01 epoch allballs'::date", "2020-01-01"),
+        ("ALTER TABLE t ADD a int DEFAULT 7; TABLE t", "7"),
+        (
+            "SELECT array_agg(enumlabel ORDER BY enumsortorder) = array_agg(enumlabel ORDER BY enumlabel) FROM pg_enum",
+            "t",
+        ),
+    ] {
+        assert_eq!(
+            rows(&client, statement).await.unwrap(),
+            expected,
+            "{statement}"
+        );
+    }
+    for (statement, code) in [
+        (
+            "SELECT percentile_disc(2) WITHIN GROUP (ORDER BY 1) WHERE false",
+            "22003",
+        ),
+        ("CREATE TABLE u (a serial[])", "0A000"),
+    ] {
+        assert_eq!(failure(&client, statement).await, code, "{statement}");
+    }
     server.stop().await;
 }

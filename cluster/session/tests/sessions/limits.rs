@@ -61,3 +61,40 @@ async fn endless_statement_blocks_neither_login_nor_cancel_request() {
     }
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statements_portals_and_cursors_hold_memory_of_the_pool() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let mut client = server.connect().await;
+    let query = format!(
+        "SELECT {} FROM generate_series(1, 2) g",
+        ["g"; 100].join(" + ")
+    );
+    rows(&client, &format!("CREATE VIEW v AS {query}"))
+        .await
+        .unwrap();
+    let transaction = client.transaction().await.unwrap();
+    let mut used = server.database.usage().memory_bytes;
+    let mut assert_growth = |object: &str| {
+        let before = std::mem::replace(&mut used, server.database.usage().memory_bytes);
+        assert!(used > before + 10_000, "{object}: from {before} to {used}");
+    };
+    for text in [
+        format!("PREPARE a AS {query}"),
+        "PREPARE b AS TABLE v".to_owned(),
+        format!("DECLARE c CURSOR FOR {query}"),
+    ] {
+        transaction.batch_execute(&text).await.unwrap();
+        assert_growth(&text);
+    }
+    let statement = transaction.prepare(&query).await.unwrap();
+    assert_growth("statement");
+    let portal = transaction.bind(&statement, &[]).await.unwrap();
+    transaction.query_portal(&portal, 1).await.unwrap();
+    assert_growth("portal");
+    transaction.rollback().await.unwrap();
+    rows(&client, "DEALLOCATE ALL").await.unwrap();
+    assert_eq!(server.database.usage().memory_bytes, 0);
+    server.stop().await;
+}

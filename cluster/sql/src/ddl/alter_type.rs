@@ -35,6 +35,18 @@ fn unknown_label(label: &str) -> SqlError {
     SqlError::parameter(message)
 }
 
+/// Returns a position between two others; the first if there is none.
+///
+/// Migrations add label after label next to the same old one, such as `'other'`. So most of the room stays on its side.
+fn position_between(before: u32, after: u32) -> u32 {
+    let half = (after - before) / 2;
+    match [before, after].map(|position| position.is_multiple_of(POSITION_STEP)) {
+        [false, true] => before + half.div_ceil(8),
+        [true, false] if half > 0 => after - half.div_ceil(8),
+        _ => before + half,
+    }
+}
+
 /// Returns the position of a new label among others.
 fn free_position(labels: &[EnumLabel], position: &LabelPosition) -> Result<u32, SqlError> {
     let find = |label: &String| {
@@ -51,7 +63,7 @@ fn free_position(labels: &[EnumLabel], position: &LabelPosition) -> Result<u32, 
         .map_or(0, |before| labels[before].position());
     let free = match labels.get(next) {
         None => before.checked_add(POSITION_STEP),
-        Some(after) => Some(before + (after.position() - before) / 2),
+        Some(after) => Some(position_between(before, after.position())),
     };
     free.filter(|free| *free > before).ok_or_else(|| {
         let message = "there is no room for another label at this position";

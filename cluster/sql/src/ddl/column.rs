@@ -42,7 +42,7 @@ pub(super) fn next_position(table: &Table, name: &Name) -> Result<ColumnPosition
 
 /// Returns the type of a serial column.
 fn serial_type(data_type: &TypeName) -> Option<ColumnType> {
-    if data_type.name.schema.is_some() || data_type.is_array || !data_type.modifiers.is_empty() {
+    if data_type.name.schema.is_some() || !data_type.modifiers.is_empty() {
         return None;
     }
     match &*data_type.name.name {
@@ -72,6 +72,9 @@ impl Change<'_> {
         let position = next_position(table, name)?;
         let serial = serial_type(&syntax.data_type);
         let column_type = match &serial {
+            Some(_) if syntax.data_type.is_array => {
+                return Err(SqlError::unsupported("an array of serial"));
+            }
             Some(column_type) => column_type.clone(),
             None => self.column_type(&syntax.data_type)?,
         };

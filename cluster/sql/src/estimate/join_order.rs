@@ -16,11 +16,14 @@ pub struct JoinInput {
 }
 
 /// Returns the joins in their order, each as the numbers of its two sides. The inputs have the first
-/// numbers, and the result of each join gets the next one.
+/// numbers, and the result of each join gets the next one. Each is chosen on demand, so the caller can cancel.
 ///
 /// Each equality is the list of the columns that it uses. Cross joins are chosen only if no equality
 /// connects a pair.
-pub fn join_order(inputs: Vec<JoinInput>, equalities: &[Vec<usize>]) -> Vec<[usize; 2]> {
+pub fn join_order(
+    inputs: Vec<JoinInput>,
+    equalities: Vec<Vec<usize>>,
+) -> impl Iterator<Item = [usize; 2]> {
     let input_count = inputs.len();
     let is_left_deep = inputs.iter().any(|input| !input.estimate.is_sampled);
     // Relations that wait for a join, and the one that has each column.
@@ -31,9 +34,8 @@ pub fn join_order(inputs: Vec<JoinInput>, equalities: &[Vec<usize>]) -> Vec<[usi
         relations.insert(number, estimate.map_columns(|column| Some(offset + column)));
     }
     let mut left_side = smallest(&relations, None).filter(|_| is_left_deep);
-    let mut joins = Vec::new();
-    while relations.len() > 1 {
-        let mut pairs = connected_pairs(equalities, &owners, left_side);
+    (1..input_count).map(move |join_count| {
+        let mut pairs = connected_pairs(&equalities, &owners, left_side);
         if pairs.is_empty() {
             let left = left_side.or_else(|| smallest(&relations, None));
             let pair = [left, smallest(&relations, left)];
@@ -50,16 +52,15 @@ pub fn join_order(inputs: Vec<JoinInput>, equalities: &[Vec<usize>]) -> Vec<[usi
             })
             .min_by(|one, two| one.0.total_cmp(&two.0))
             .expect("there is at least the cross join");
-        let number = input_count + joins.len();
+        let number = input_count + join_count - 1;
         relations.retain(|side, _| !pair.contains(side));
         relations.insert(number, joined);
         for owner in owners.iter_mut().filter(|owner| pair.contains(owner)) {
             *owner = number;
         }
         left_side = is_left_deep.then_some(number);
-        joins.push(pair);
-    }
-    joins
+        pair
+    })
 }
 
 /// Returns the pairs of relations that equalities connect, with the columns of these equalities. If
@@ -105,7 +106,7 @@ mod tests {
             },
             width: 2,
         });
-        join_order(inputs.collect(), equalities)
+        join_order(inputs.collect(), equalities.to_vec()).collect()
     }
 
     #[test]

@@ -267,6 +267,7 @@ impl<'a> Binder<'a> {
             parts > SIZE_MAX
         });
         self.count(parts)?;
+        self.reserve_expansion(&value.expression)?;
         Ok(value.clone())
     }
 }

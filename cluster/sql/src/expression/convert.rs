@@ -289,6 +289,9 @@ fn parse_clock_word(
         return Ok(None);
     };
     let rest = text.to_ascii_lowercase().replacen(word, "", 1);
+    if rest.contains("epoch") || rest.contains("infinity") {
+        return Ok(None);
+    }
     let (now, zone) = (
         environment.session.transaction_time(),
         environment.session.time_zone(),

@@ -248,6 +248,7 @@ impl Decoder<'_> {
             Keyword::Midnight => {
                 (self.hour, self.minute, self.second) = (0, 0, 0);
                 self.zone_seconds = 0;
+                self.special = None;
                 Ok(TIME | ZONE)
             }
             Keyword::Am | Keyword::Pm => {

@@ -120,15 +120,34 @@ impl ExpressionBinder<'_> {
             return Ok(any(tests));
         }
         let (value, low, high) = (self.bind(value)?, self.bind(low)?, self.bind(high)?);
-        let test = self.share(value, |this, value| {
+        let test = self.repeat(value, |this, value| {
             for [first, second] in orders {
-                let low = this.operate(first, vec![value.clone(), this.binder.copy(&low)?])?;
-                let high = this.operate(second, vec![value.clone(), this.binder.copy(&high)?])?;
+                let low = this.operate(
+                    first,
+                    vec![this.binder.copy(&value)?, this.binder.copy(&low)?],
+                )?;
+                let high = this.operate(
+                    second,
+                    vec![this.binder.copy(&value)?, this.binder.copy(&high)?],
+                )?;
                 tests.push(Expression::And(vec![low.expression, high.expression]));
             }
             Ok(TypedExpression::bool(any(tests)))
         })?;
         Ok(test.expression)
+    }
+
+    /// Binds an abbreviation for several comparisons of a value. As in PostgreSQL, each evaluates a volatile one again.
+    fn repeat(
+        &mut self,
+        value: TypedExpression,
+        bind: impl FnOnce(&mut Self, TypedExpression) -> Result<TypedExpression, SqlError>,
+    ) -> Result<TypedExpression, SqlError> {
+        if value.expression.is_volatile() {
+            bind(self, value)
+        } else {
+            self.share(value, bind)
+        }
     }
 
     /// Binds an expression that uses a value several times, so that it is evaluated once.
@@ -185,12 +204,15 @@ impl ExpressionBinder<'_> {
             }
             array = Some(elements);
         }
-        let test = self.share(value, |this, value| {
+        let test = self.repeat(value, |this, value| {
             if let Some(array) = array {
                 tests.push(this.quantify(value.clone(), "=", array, false)?);
             }
             for item in items {
-                tests.push(this.operate("=", vec![value.clone(), item])?.expression);
+                tests.push(
+                    this.operate("=", vec![this.binder.copy(&value)?, item])?
+                        .expression,
+                );
             }
             Ok(TypedExpression::bool(any(tests)))
         })?;

@@ -468,7 +468,10 @@ impl AggregateState {
                 let joined = String::from_utf8(joined);
                 text_datum(joined.map_err(|_| unexpected(&Datum::Null))?)
             }
-            Accumulator::Values(values) if values.is_empty() => Ok(Datum::Null),
+            Accumulator::Values(values) if values.is_empty() => match direct {
+                [fraction @ Datum::Float8(_)] => percentile(name, &values, fraction),
+                _ => Ok(Datum::Null),
+            },
             Accumulator::Values(values) => finish_values(name, &values, direct, types),
         }
     }
@@ -560,6 +563,9 @@ fn percentile(name: &str, values: &[Datum], fraction: &Datum) -> Outcome {
     if !(0.0..=1.0).contains(&fraction) {
         let message = format!("percentile value {fraction} is not between 0 and 1");
         return Err(SqlError::new(SqlState::NUMERIC_RANGE, message));
+    }
+    if values.is_empty() {
+        return Ok(Datum::Null);
     }
     let count = values.len() as f64;
     if name == "percentile_disc" {

@@ -4,7 +4,7 @@ use pyralog_types::{SqlError, SqlState};
 
 /// Maximum length of a template. Too low: templates with long literals are refused. Too high: one
 /// call takes much memory and cannot be canceled.
-const TEMPLATE_BYTES_MAX: usize = 1 << 15;
+const TEMPLATE_BYTES_MAX: usize = 1 << 16;
 
 pub(super) fn check_length(template: &str) -> Result<(), SqlError> {
     if template.len() > TEMPLATE_BYTES_MAX {

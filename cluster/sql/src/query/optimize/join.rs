@@ -325,10 +325,12 @@ fn in_join_order(
             columns
         })
         .collect();
-    let joins = join_order(inputs.collect(), &equalities);
+    let joins = join_order(inputs.collect(), equalities);
     // The tree is left-deep, so its inputs appear in their order. Higher numbers are results of joins.
     let mut leaves: Vec<_> = leaves.into_iter().map(Some).collect();
-    (joins.into_iter().flatten()).filter_map(move |number| leaves.get_mut(number)?.take())
+    joins
+        .flatten()
+        .filter_map(move |number| leaves.get_mut(number)?.take())
 }
 
 /// Joins a relation to those before it.

@@ -76,6 +76,9 @@ def hoards():
         "statements": f"PREPARE p# AS {query}",
         "plans of views": "PREPARE p# AS TABLE information_schema.columns",
         "cursors": f"DECLARE c# CURSOR FOR {query}; FETCH c#",
+        "notifications": "SELECT count(pg_notify('c#', repeat('x', 7900) || g)) FROM generate_series(1, 9) g",
+        "savepoints": "SAVEPOINT s; SELECT set_config('search_path', repeat('a,', 5000) || 'a#', true) ISNULL",
+        "catalogues": "SAVEPOINT s; CREATE TEMP TABLE t# (a int UNIQUE, b int UNIQUE, c int UNIQUE)",
     }
 
 

@@ -147,7 +147,7 @@ async fn request_leader(
             Err(ChangeClusterError::NoLeader | ChangeClusterError::Unknown(_))
                 if start.elapsed() < JOIN_TIMEOUT =>
             {
-                sleep(RETRY_INTERVAL).await
+                sleep(RETRY_INTERVAL).await;
             }
             result => return result,
         }

@@ -16,7 +16,6 @@ mod simple;
 
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use pgwire::messages::response::{
@@ -34,7 +33,7 @@ use crate::error::{Severity, SqlError};
 use crate::interrupt::{Cause, Interrupt};
 use crate::objects::NamedObjects;
 use crate::session::{
-    CommandTag, Notification, Prepared, REPORTED_SETTINGS, Session, SessionEvent, TransactionStatus,
+    CommandTag, Notification, REPORTED_SETTINGS, Session, SessionEvent, TransactionStatus,
 };
 use crate::settings::{Limits, Settings};
 use crate::stream::{Failure, MessageStream, Received};
@@ -173,24 +172,30 @@ impl<'stream, S: Session> Connection<'stream, S> {
                 }
                 () = notified(signal.as_deref()) => {}
             }
-            self.put_notifications()?;
+            self.put_notifications().await?;
             self.stream.flush().await?;
         }
     }
 
     /// Adds the notifications for the client.
-    fn put_notifications(&mut self) -> Result<(), Failure> {
-        for notification in self.session.take_notifications() {
-            let Notification {
+    async fn put_notifications(&mut self) -> Result<(), Failure> {
+        loop {
+            let notifications = self.session.take_notifications();
+            if notifications.is_empty() {
+                return Ok(());
+            }
+            for Notification {
                 process_id,
                 channel,
                 payload,
-            } = notification;
-            let response = NotificationResponse::new(process_id, channel, payload);
-            self.stream
-                .put(&PgWireBackendMessage::NotificationResponse(response))?;
+            } in notifications
+            {
+                let response = NotificationResponse::new(process_id, channel, payload);
+                self.stream
+                    .put(&PgWireBackendMessage::NotificationResponse(response))?;
+            }
+            self.stream.flush_if_large().await?;
         }
-        Ok(())
     }
 
     /// Begins a command: forgets interrupts of the one before and returns the deadline.
@@ -222,7 +227,7 @@ impl<'stream, S: Session> Connection<'stream, S> {
         let status = self.session.transaction_status();
         if status == TransactionStatus::Idle {
             self.portals.clear();
-            self.put_notifications()?;
+            self.put_notifications().await?;
         }
         self.put_events()?;
         self.put_settings()?;
@@ -270,6 +275,9 @@ impl<'stream, S: Session> Connection<'stream, S> {
                     self.statements.remove(&name);
                 }
                 SessionEvent::Deallocate(None) => self.statements.clear(),
+                SessionEvent::ClosePortals(number) => self
+                    .portals
+                    .retain(|portal| portal.savepoint_number < number),
             }
         }
         Ok(())

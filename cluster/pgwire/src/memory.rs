@@ -49,6 +49,14 @@ pub(crate) fn is_container(type_info: &TypeInfo) -> bool {
         )
 }
 
+/// Returns `n` of `char(n)`, to which decoding pads a value; 0 for other types.
+pub(crate) fn padded_bytes(column_type: &ColumnType) -> usize {
+    match column_type {
+        ColumnType::Char(limit) => limit.get(),
+        _ => 0,
+    }
+}
+
 /// Estimates the size of a parameter after decoding.
 pub(crate) fn decoded_bytes(encoded: &[u8], type_info: &TypeInfo) -> usize {
     if is_container(type_info) {

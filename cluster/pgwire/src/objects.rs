@@ -58,6 +58,11 @@ impl<T> NamedObjects<T> {
         Some(object)
     }
 
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&T) -> bool) {
+        self.objects.retain(|_, (object, _)| is_kept(object));
+        self.bytes = self.objects.values().map(|(_, bytes)| bytes).sum();
+    }
+
     pub(crate) fn clear(&mut self) {
         self.objects.clear();
         self.bytes = 0;

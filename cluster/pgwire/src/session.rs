@@ -108,6 +108,21 @@ pub trait Session: Send + 'static {
     /// The client has given a name to the statement that was parsed last; `None` if it is empty.
     fn on_statement_named(&mut self, _name: &str, _statement: Option<&Self::Statement>) {}
 
+    /// Returns the number of the last savepoint; 0 if there is none. Later savepoints have higher numbers.
+    fn savepoint_number(&self) -> u64 {
+        0
+    }
+
+    /// Reports whether [`Self::execute`] only opens a cursor for the statement.
+    fn is_query(&self, _statement: &Self::Statement) -> bool {
+        false
+    }
+
+    /// Fails if the types of a statement have changed since it was prepared.
+    fn revalidate(&mut self, _statement: &Self::Statement) -> Result<(), SqlError> {
+        Ok(())
+    }
+
     /// The client has closed a statement.
     fn on_statement_closed(&mut self, _name: &str) {}
 
@@ -189,7 +204,7 @@ pub trait Session: Send + 'static {
         Vec::new()
     }
 
-    /// Returns and removes the notifications for the client. The server calls it outside of
+    /// Returns and removes the next notifications for the client. The server calls it outside of
     /// transaction blocks.
     fn take_notifications(&mut self) -> Vec<Notification> {
         Vec::new()
@@ -367,6 +382,8 @@ pub enum SessionEvent {
     /// `DEALLOCATE name`, or `DEALLOCATE ALL` without a name: closes statements that the client
     /// prepared by the extended protocol.
     Deallocate(Option<String>),
+    /// Closes the portals that were bound with at least this [`Session::savepoint_number`].
+    ClosePortals(u64),
 }
 
 /// Message of `NOTIFY`.

@@ -154,7 +154,7 @@ impl ClientSession {
     /// Sends the command and the notifications of the transaction to the leader.
     async fn send_commit(&mut self, command: Option<Command>) -> Result<(), SqlError> {
         let (client, commands) = (&self.client, &self.channel_commands);
-        let notifications = || collect_notifications(commands, client.process_id);
+        let notifications = || collect_notifications(commands);
         let committed = client.leader.commit(command, notifications).await;
         committed.map_err(|error| client.convert_error(error))
     }

@@ -665,9 +665,8 @@ impl SystemCatalog for Context<'_> {
                 })?;
                 let payload = text(payload);
                 let mut commands = self.channel_commands.borrow_mut();
-                let notifications = self.client.database.notifications();
-                notifications.check_room(&payload, &commands)?;
-                commands.push(ChannelCommand::Notify(channel, payload));
+                let command = ChannelCommand::notify(&channel, payload, &commands, self.client)?;
+                commands.push(command);
                 return Ok(void());
             }
             "scarab_id" if self.catalog.is_shared => {

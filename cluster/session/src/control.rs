@@ -18,7 +18,7 @@ use pyralog_types::{Datum, Text};
 use crate::copy::copy_format;
 use crate::cursor::{Cursor, CursorRows};
 use crate::database::now;
-use crate::notifications::ChannelCommand;
+use crate::notifications::{ChannelCommand, check_command_count};
 use crate::session::ClientSession;
 use crate::settings::{canonical_name, parse_mode, setting_text};
 use crate::shared::COMMAND_SETTING;
@@ -121,6 +121,7 @@ impl ClientSession {
                     self.check_block("COMMIT AND CHAIN")?;
                 }
                 self.warn_outside_of_block();
+                self.events.push(SessionEvent::ClosePortals(0));
                 let modes = self.modes();
                 let is_failed = self.check_not_failed().is_err();
                 if is_failed {
@@ -136,6 +137,7 @@ impl ClientSession {
                     self.check_block("ROLLBACK AND CHAIN")?;
                 }
                 self.warn_outside_of_block();
+                self.events.push(SessionEvent::ClosePortals(0));
                 let modes = self.modes();
                 self.roll_back();
                 self.chain(*is_chained, modes)?;
@@ -148,6 +150,7 @@ impl ClientSession {
                 transaction.savepoints.truncate(index + 1);
                 transaction.is_failed = false;
                 let point = transaction.savepoints[index].point.clone();
+                self.events.push(SessionEvent::ClosePortals(point.number));
                 self.return_to(point);
                 complete("ROLLBACK")
             }
@@ -157,6 +160,7 @@ impl ClientSession {
 
     /// Returns a point to which the transaction can return.
     pub(crate) fn rollback_point(&mut self) -> RollbackPoint {
+        self.begin().has_catalog_undo = false;
         RollbackPoint {
             settings: self.settings.clone(),
             channel_command_count: self.channel_commands.len(),
@@ -171,6 +175,7 @@ impl ClientSession {
 
     /// Takes back everything that the transaction has done since a point.
     pub(crate) fn return_to(&mut self, point: RollbackPoint) {
+        self.begin().has_catalog_undo = false;
         self.begin().writes_mut().rollback_to(point.writes);
         self.begin().locked.reads.truncate(point.read_count);
         self.begin().is_read_only = point.is_read_only;
@@ -310,14 +315,14 @@ impl ClientSession {
 
     /// Executes `LISTEN`, `UNLISTEN` and `NOTIFY`, which have their effects after the commit.
     fn control_channels(&mut self, command: &SessionCommand) -> Executed {
+        let (client, commands) = (&self.client, &self.channel_commands);
+        check_command_count(commands.len())?;
         let (command, tag) = match command {
-            SessionCommand::Listen(channel) => (ChannelCommand::Listen(channel.clone()), "LISTEN"),
-            SessionCommand::Notify(channel, payload) => {
-                let notifications = self.client.database.notifications();
-                notifications.check_room(payload, &self.channel_commands)?;
-                let command = ChannelCommand::Notify(channel.clone(), payload.clone());
-                (command, "NOTIFY")
-            }
+            SessionCommand::Listen(channel) => (ChannelCommand::listen(channel, client)?, "LISTEN"),
+            SessionCommand::Notify(channel, payload) => (
+                ChannelCommand::notify(channel, payload.clone(), commands, client)?,
+                "NOTIFY",
+            ),
             SessionCommand::Unlisten(channel) => {
                 (ChannelCommand::Unlisten(channel.clone()), "UNLISTEN")
             }
@@ -352,7 +357,7 @@ impl ClientSession {
         let mut values = Vec::new();
         if let Some(arguments) = arguments {
             let snapshot = self.begin().snapshot()?;
-            let (catalog, limits) = (self.catalog(&snapshot), self.client.limits());
+            let (catalog, limits) = (self.current_catalog(&snapshot)?, self.client.limits());
             values = self.with_environment(&catalog, &snapshot.rows, |environment, _| {
                 let query =
                     prepare_arguments(arguments, targets, own.statement.parameters(), environment)?;
@@ -462,13 +467,18 @@ impl ClientSession {
             }
             SessionCommand::Savepoint(name) => {
                 self.check_block("SAVEPOINT")?;
+                let memory = self.client.memory.reserve(self.settings.bytes())?;
                 let point = self.rollback_point();
                 let transaction = self.begin();
                 if transaction.savepoints.len() >= OBJECT_COUNT_MAX {
                     return Err(SqlError::new("54000", "too many savepoints"));
                 }
                 let name = name.clone();
-                transaction.savepoints.push(NamedSavepoint { name, point });
+                transaction.savepoints.push(NamedSavepoint {
+                    name,
+                    point,
+                    _memory: memory,
+                });
                 Ok(complete("SAVEPOINT"))
             }
             SessionCommand::Release(name) => {
@@ -667,6 +677,7 @@ impl ClientSession {
                 Ok(complete("CLOSE CURSOR"))
             }
             _ => {
+                self.events.push(SessionEvent::ClosePortals(0));
                 self.cursors.clear();
                 Ok(complete("CLOSE CURSOR ALL"))
             }

@@ -387,7 +387,7 @@ impl Database {
 
     /// Delivers notifications from other members. Ends the sessions that have too many unread ones.
     pub fn deliver_notifications(&self, notifications: &[PeerNotification]) {
-        for process_id in self.0.notifications.deliver(notifications) {
+        for process_id in self.0.notifications.deliver(notifications, self.memory()) {
             warn!(
                 process_id,
                 "ending a session that does not read its notifications"

@@ -40,11 +40,10 @@ impl ClientSession {
             Vec::new()
         } else {
             let catalog = self.next_catalog()?;
-            let types = parameter_types.iter();
-            let types = types.map(|oid| oid.and_then(|oid| find_type(oid, &catalog)));
-            types
-                .map(|found| found.unwrap_or(SqlType::Unknown))
-                .collect()
+            parameter_types
+                .iter()
+                .map(|oid| oid.map_or(Ok(SqlType::Unknown), |oid| find_type(oid, &catalog)))
+                .collect::<Result<_, _>>()?
         };
         let statement = self.prepare_syntax(syntax, types)?;
         let bound = &statement.0.bound;
@@ -111,7 +110,7 @@ impl ClientSession {
         statement: &StatementParts,
         snapshot: &Snapshot,
     ) -> Result<Bound, SqlError> {
-        let catalog = self.catalog(snapshot);
+        let catalog = self.current_catalog(snapshot)?;
         let bound = &statement.bound;
         if bound.holds_for(&catalog, &self.settings.current) {
             return Ok(bound.clone());

@@ -18,7 +18,8 @@ use pyralog_sql::catalog::{Catalog, Name, Role};
 use pyralog_sql::ddl::add_temporary;
 use pyralog_sql::write::{RecordedStorage, WriteSet};
 use pyralog_sql::{
-    ConnectedClient, Environment, IsolationLevel, StatementStatus, Syntax, parse_statements_in,
+    ConnectedClient, Environment, IsolationLevel, StatementKind, StatementStatus, Syntax,
+    parse_statements_in,
 };
 use pyralog_types::storage::Storage;
 use pyralog_types::{Datum, MemoryPool, PoolShare, TimeZone};
@@ -26,6 +27,7 @@ use tokio::sync::Notify;
 use tokio::task::block_in_place;
 
 use crate::activity::Activity;
+use crate::commands::serialization_failure;
 use crate::context::{Client, Context, SequenceValues};
 use crate::control::DeclaredCursor;
 use crate::cursor::ClientCursor;
@@ -58,8 +60,7 @@ pub struct ClientSession {
     pub(crate) events: Vec<SessionEvent>,
     /// Temporary objects between two transactions.
     temporary: Option<Arc<WriteSet>>,
-    /// Latest catalogue, and the same with the temporary objects.
-    merged_catalog: Mutex<Option<(Arc<Catalog>, Arc<Catalog>)>>,
+    merged_catalog: Mutex<Option<MergedCatalog>>,
     pub(crate) numbers: SequenceValues,
     pub(crate) source: CommandIds,
     pub(crate) copy: Option<CopyInput>,
@@ -77,6 +78,14 @@ pub struct ClientSession {
     pub(crate) is_last_statement: bool,
     /// Whether the client has sent several statements in one text.
     pub(crate) is_implicit_block: bool,
+}
+
+/// Committed catalogue with the temporary objects of a session.
+struct MergedCatalog {
+    committed: Arc<Catalog>,
+    /// Catalogue after the last definition of the transaction.
+    changed: Option<Arc<Catalog>>,
+    catalog: Arc<Catalog>,
 }
 
 /// `COPY … FROM STDIN` in progress.
@@ -206,7 +215,9 @@ impl ClientSession {
         let Some(writes) = writes.or(self.temporary.as_ref()) else {
             return Arc::clone(latest);
         };
-        if let Some(changed) = writes.catalog() {
+        if let Some(changed) = writes.catalog()
+            && (changed.version == latest.version || writes.has_definitions())
+        {
             return Arc::clone(changed);
         }
         if !writes.has_temporary() {
@@ -214,16 +225,31 @@ impl ClientSession {
         }
         let merged = self.merged_catalog.lock();
         let mut merged = merged.unwrap_or_else(PoisonError::into_inner);
-        if let Some((base, merged)) = &*merged
-            && Arc::ptr_eq(base, latest)
+        if let Some(merged) = &*merged
+            && Arc::ptr_eq(&merged.committed, latest)
+            && merged.changed.as_ref().map(Arc::as_ptr) == writes.catalog().map(Arc::as_ptr)
         {
-            return Arc::clone(merged);
+            return Arc::clone(&merged.catalog);
         }
         let mut catalog = Catalog::clone(latest);
         add_temporary(writes, &mut catalog);
+        catalog.set_memory(self.client.memory.overdraw(catalog.copy_bytes()));
         let catalog = Arc::new(catalog);
-        *merged = Some((Arc::clone(latest), Arc::clone(&catalog)));
+        *merged = Some(MergedCatalog {
+            committed: Arc::clone(latest),
+            changed: writes.catalog().cloned(),
+            catalog: Arc::clone(&catalog),
+        });
         catalog
+    }
+
+    /// Like [`Self::catalog`], but fails if the definitions of the transaction hide a concurrent one, such as `REVOKE`.
+    pub(crate) fn current_catalog(&self, snapshot: &Snapshot) -> Result<Arc<Catalog>, SqlError> {
+        let catalog = self.catalog(snapshot);
+        if catalog.version != snapshot.catalog.version {
+            return Err(serialization_failure("concurrent DDL").into());
+        }
+        Ok(catalog)
     }
 
     /// Returns the catalogue as it is now, with the changes of the transaction.
@@ -357,6 +383,22 @@ impl pyralog_pgwire::Session for ClientSession {
         self.add_statement_status(name, statement, false);
     }
 
+    fn savepoint_number(&self) -> u64 {
+        self.transaction
+            .as_ref()
+            .and_then(|transaction| transaction.savepoints.last())
+            .map_or(0, |savepoint| savepoint.point.number)
+    }
+
+    fn is_query(&self, statement: &Statement) -> bool {
+        matches!(statement.0.bound.statement.kind(), StatementKind::Query(_))
+    }
+
+    fn revalidate(&mut self, statement: &Statement) -> Result<(), SqlError> {
+        let snapshot = self.client.database.snapshot()?;
+        self.rebind(&statement.0, &snapshot).map(drop)
+    }
+
     fn on_statement_closed(&mut self, name: &str) {
         self.statement_statuses.remove(name);
         self.statements.retain(|known, _| **known != *name);
@@ -413,6 +455,7 @@ impl pyralog_pgwire::Session for ClientSession {
         row_count_max: usize,
     ) -> Result<Batch, SqlError> {
         let start = Instant::now();
+        self.check_not_failed()?;
         let batch = self.fetch_rows(&mut cursor.cursor, row_count_max);
         cursor.statement.add("fetch", start, &batch);
         if let Ok(batch) = &batch {
@@ -526,7 +569,7 @@ impl pyralog_pgwire::Session for ClientSession {
                 Severity::Warning => least != "error",
                 Severity::Error | Severity::Fatal => true,
             },
-            SessionEvent::Deallocate(_) => true,
+            SessionEvent::Deallocate(_) | SessionEvent::ClosePortals(_) => true,
         });
         events
     }

@@ -120,6 +120,22 @@ impl SessionSettings {
         Self::from_settings(settings)
     }
 
+    /// Estimates the memory that a clone keeps after later changes.
+    pub(crate) fn bytes(&self) -> usize {
+        const ENTRY_BYTES: usize = 128;
+        let bytes = |settings: &Settings| {
+            let texts: usize = settings
+                .values
+                .iter()
+                .map(|(name, value)| name.len() + value.len())
+                .sum();
+            size_of::<Settings>()
+                + texts
+                + ENTRY_BYTES * (settings.values.len() + settings.search_path.schemas().len())
+        };
+        bytes(&self.current) + bytes(&self.after_commit)
+    }
+
     /// Makes the values that were set so far those to which `RESET` returns.
     pub(crate) fn keep_as_initial(&mut self, source: &'static str) {
         let mut settings = Settings::clone(&self.current);

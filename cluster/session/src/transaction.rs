@@ -7,7 +7,7 @@ use pyralog_pgwire::SqlError;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId};
 use pyralog_sql::write::{ReadSet, Savepoint, WriteSet};
 use pyralog_sql::{IsolationLevel, TransactionModes};
-use pyralog_types::Timestamp;
+use pyralog_types::{PoolShare, Timestamp};
 
 use crate::context::Client;
 use crate::database::{Database, Snapshot, now};
@@ -52,6 +52,8 @@ pub(crate) struct Transaction {
     pub(crate) locked: LockedRows,
     /// Catalogue with which the first change was made.
     pub(crate) catalog: Option<Arc<Catalog>>,
+    /// Whether the undo log has the catalogue of the last rollback point, so that it needs no later one.
+    pub(crate) has_catalog_undo: bool,
     pub(crate) savepoints: Vec<NamedSavepoint>,
     /// Definition that is the only statement so far, so that it can run again.
     pub(crate) only_definition: Option<Statement>,
@@ -63,6 +65,7 @@ pub(crate) struct Transaction {
 pub(crate) struct NamedSavepoint {
     pub(crate) name: Name,
     pub(crate) point: RollbackPoint,
+    pub(crate) _memory: PoolShare,
 }
 
 /// State of a session within a transaction.
@@ -118,6 +121,7 @@ impl Transaction {
             queried: BTreeSet::new(),
             locked: LockedRows::default(),
             catalog: None,
+            has_catalog_undo: false,
             savepoints: Vec::new(),
             only_definition: None,
             settings: settings.clone(),

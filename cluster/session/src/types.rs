@@ -10,20 +10,23 @@ use pyralog_types::{Datum, PoolShare, SqlError, Text};
 
 const TEXT: Oid = Oid(25);
 
-/// Returns the type with an OID; `None` for `unknown` and for types that do not exist.
-pub(crate) fn find_type(oid: Oid, catalog: &Catalog) -> Option<SqlType> {
+/// Returns the type with an OID.
+pub(crate) fn find_type(oid: Oid, catalog: &Catalog) -> Result<SqlType, SqlError> {
     let id = ObjectId::new(oid.0);
     if let Some(found) = SqlType::from_id(id) {
-        return Some(found).filter(|found| *found != SqlType::Unknown);
+        return Ok(found);
     }
-    catalog.types().find_map(|found| {
-        let enum_type = SqlType::Enum(found.definition.clone());
-        if found.id == id {
-            Some(enum_type)
-        } else {
-            (found.array_id == id).then(|| enum_type.array_of())
-        }
-    })
+    catalog
+        .types()
+        .find_map(|found| {
+            let enum_type = SqlType::Enum(found.definition.clone());
+            if found.id == id {
+                Some(enum_type)
+            } else {
+                (found.array_id == id).then(|| enum_type.array_of())
+            }
+        })
+        .ok_or_else(|| SqlError::unsupported(format!("a parameter of the type with OID {id}")))
 }
 
 /// Reports whether the text of a value needs the session: `reg*` types, which are names of objects, records, and
@@ -101,17 +104,26 @@ pub(crate) fn convert_parameters(
     environment: &Environment<'_>,
 ) -> Result<(), SqlError> {
     for (datum, sql_type) in parameters.iter_mut().zip(types) {
-        if let Datum::Text(text) = datum {
-            let text = text.clone();
-            match sql_type {
-                // Trailing spaces do not count.
-                SqlType::Char => *datum = Datum::Char(text),
-                reference if is_preformatted(reference) => {
-                    *datum = reference.parse(&text, environment)?;
-                }
-                _ => {}
-            }
+        // The protocol knows only the types of columns: it reads `json` as `text`, and `oid` as `bigint`.
+        let scalar = if let SqlType::Array(element) = sql_type {
+            element
+        } else {
+            sql_type
+        };
+        if *scalar != SqlType::Char && scalar.to_column_type().is_some() {
+            continue;
         }
+        let parse = |datum: &Datum, sql_type: &SqlType| match datum {
+            Datum::Text(text) => sql_type.parse(text, environment),
+            Datum::Int8(id) => sql_type.parse(&id.to_string(), environment),
+            other => Ok(other.clone()),
+        };
+        *datum = match (&*datum, sql_type.element()) {
+            (Datum::Array(array), Some(element)) => {
+                Datum::Array(array.try_map(|datum| parse(datum, &element))?.into())
+            }
+            _ => parse(datum, sql_type)?,
+        };
     }
     Ok(())
 }

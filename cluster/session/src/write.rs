@@ -130,6 +130,7 @@ impl ClientSession {
             self.client.interrupt.check()?;
             let snapshot = self.begin().snapshot()?;
             let savepoint = self.begin().writes.savepoint();
+            let old_catalog = self.begin().writes.catalog().cloned();
             let definition_count = self.begin().writes.definition_count();
             let read_count = self.begin().locked.reads.count();
             let restart_count = self.numbers.restarted.len();
@@ -173,6 +174,12 @@ impl ClientSession {
                         .locked
                         .reads
                         .add_tables(&tables, snapshot.rows.version());
+                }
+                if old_catalog.as_ref().map(Arc::as_ptr)
+                    != transaction.writes.catalog().map(Arc::as_ptr)
+                    && std::mem::replace(&mut transaction.has_catalog_undo, true)
+                {
+                    transaction.writes_mut().drop_catalogs_since(savepoint);
                 }
                 let has_changes =
                     !transaction.writes.is_empty() || transaction.writes.catalog().is_some();

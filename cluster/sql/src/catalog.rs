@@ -34,6 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pyralog_primitives::LeafCount;
+use pyralog_types::PoolShare;
 pub use pyralog_types::{Name, NameError, ObjectName};
 
 pub use self::access::{Access, Grant, ObjectClass, Privileges, Rights};
@@ -73,6 +74,8 @@ pub struct Catalog {
     access: BTreeMap<ObjectId, Access>,
     /// Rows of system relations. Each change removes them.
     cache: SystemCache,
+    /// Memory of a copy that belongs to a session.
+    memory: Option<Arc<PoolShare>>,
 }
 
 /// Error of a change that would break an invariant of the catalogue.
@@ -118,7 +121,25 @@ impl Catalog {
                 .collect(),
             access: BTreeMap::from([(ObjectId::PUBLIC_SCHEMA, Access::of_public_schema())]),
             cache: SystemCache::default(),
+            memory: None,
         }
+    }
+
+    /// Estimates the size of a clone.
+    pub fn copy_bytes(&self) -> usize {
+        const ENTRY_BYTES: usize = 128;
+        ENTRY_BYTES
+            * (self.schemas.len()
+                + self.relations.len()
+                + self.types.len()
+                + self.comments.len()
+                + self.roles.len()
+                + self.access.len())
+    }
+
+    /// Keeps a share of a memory pool for as long as this version exists.
+    pub fn set_memory(&mut self, memory: PoolShare) {
+        self.memory = Some(Arc::new(memory));
     }
 
     /// Returns the id that the next object gets.

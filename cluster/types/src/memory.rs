@@ -85,6 +85,16 @@ impl MemoryPool {
         Ok(share)
     }
 
+    /// Takes a share for memory that is allocated already, even if the pool has no room.
+    pub fn overdraw(&self, bytes: usize) -> PoolShare {
+        self.0.shared.used.fetch_add(bytes, Ordering::Relaxed);
+        PoolShare {
+            pool: self.clone(),
+            bytes,
+            allowance_bytes: 0,
+        }
+    }
+
     /// Returns a share of no bytes.
     pub fn share(&self) -> PoolShare {
         PoolShare {
@@ -152,16 +162,7 @@ impl PoolShare {
 
 impl Clone for PoolShare {
     fn clone(&self) -> Self {
-        self.pool
-            .0
-            .shared
-            .used
-            .fetch_add(self.bytes, Ordering::Relaxed);
-        Self {
-            pool: self.pool.clone(),
-            bytes: self.bytes,
-            allowance_bytes: 0,
-        }
+        self.pool.overdraw(self.bytes)
     }
 }
 

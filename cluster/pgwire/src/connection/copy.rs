@@ -6,6 +6,7 @@
 use pgwire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
 use pyralog_types::size::parsed_bytes;
+use pyralog_types::{ColumnType, Datum};
 use tokio::time::Instant;
 
 use super::rows::{BATCH_ROWS_MAX, ResultColumns, write_message};
@@ -13,13 +14,15 @@ use super::{Connection, reach, supervise, unexpected_end};
 use crate::copy::{CopyFormat, CopyReader, CopyWriter};
 use crate::error::SqlError;
 use crate::interrupt::Cause;
-use crate::memory::{DECODING_COPIES, Reservation, convert, is_container};
+use crate::memory::{DECODING_COPIES, Reservation, convert, is_container, padded_bytes};
 use crate::session::{Column, CommandTag, Session};
 use crate::stream::{Failure, Received};
 
 /// Length of buffered `CopyData` from which on its rows are inserted. Too low: loads take longer if each
 /// row has a message of its own. Too high: each client takes more memory.
 const COPY_BATCH_BYTES: usize = 128 * 1024;
+/// Size of the padding and the slots of the values in a batch. Too low and too high: as above.
+const DECODED_BATCH_BYTES: usize = 1 << 20;
 
 impl<S: Session> Connection<'_, S> {
     pub(super) async fn copy_in(
@@ -37,6 +40,15 @@ impl<S: Session> Connection<'_, S> {
             )))?;
         self.stream.flush().await?;
         let has_containers = columns.iter().any(|column| is_container(&column.type_info));
+        // Sizes that the length of the input does not bound.
+        let (mut row_bytes, mut element_bytes) = (size_of::<Vec<Datum>>(), 0);
+        for column in &columns {
+            row_bytes += size_of::<Datum>() + padded_bytes(&column.type_info.column_type);
+            if let ColumnType::Array(element) = &column.type_info.column_type {
+                element_bytes = padded_bytes(element).max(element_bytes);
+            }
+        }
+        let row_count_max = (DECODED_BATCH_BYTES / row_bytes).clamp(1, BATCH_ROWS_MAX);
         let mut reader = CopyReader::new(
             table,
             columns,
@@ -67,12 +79,12 @@ impl<S: Session> Connection<'_, S> {
             let is_last = match message {
                 PgWireFrontendMessage::CopyData(copied) => {
                     piece_bytes = if has_containers {
-                        parsed_bytes(&copied.data)
+                        parsed_bytes(&copied.data) + element_bytes * copied.data.len().div_ceil(2)
                     } else {
                         copied.data.len()
                     };
                     unread_bytes += piece_bytes;
-                    memory.resize(DECODING_COPIES * unread_bytes)?;
+                    memory.resize(DECODING_COPIES * (unread_bytes + row_count_max * row_bytes))?;
                     reader.push(&copied.data);
                     false
                 }
@@ -93,7 +105,7 @@ impl<S: Session> Connection<'_, S> {
             }
             loop {
                 let rows = convert(reader.unread_bytes(), || {
-                    reader.read_rows(BATCH_ROWS_MAX, is_last)
+                    reader.read_rows(row_count_max, is_last)
                 })?;
                 if rows.is_empty() {
                     break;

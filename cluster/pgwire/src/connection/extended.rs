@@ -47,6 +47,7 @@ pub(super) struct Portal<S: Session> {
     statement: Option<Arc<Prepared<S::Statement>>>,
     result_formats: Vec<i16>,
     state: PortalState<S::Cursor>,
+    pub(super) savepoint_number: u64,
     _memory: Reservation,
     _parameter_memory: Reservation,
 }
@@ -70,7 +71,7 @@ impl<S: Session> Connection<'_, S> {
     ) -> Result<(), Failure> {
         match message {
             PgWireFrontendMessage::Parse(parse) => Box::pin(self.on_parse(parse)).await?,
-            PgWireFrontendMessage::Bind(bind) => self.on_bind(bind)?,
+            PgWireFrontendMessage::Bind(bind) => self.on_bind(bind).await?,
             PgWireFrontendMessage::Describe(describe) => self.on_describe(&describe)?,
             PgWireFrontendMessage::Execute(execute) => self.on_execute(execute).await?,
             PgWireFrontendMessage::Close(close) => self.on_close(&close)?,
@@ -134,7 +135,8 @@ impl<S: Session> Connection<'_, S> {
         Ok(memory)
     }
 
-    fn on_bind(&mut self, bind: Bind) -> Result<(), Failure> {
+    async fn on_bind(&mut self, bind: Bind) -> Result<(), Failure> {
+        let deadline = self.begin()?;
         let statement = self.find_statement(bind.statement_name.as_deref())?;
         let types = match &statement {
             Some(statement) => &statement.parameters[..],
@@ -182,27 +184,65 @@ impl<S: Session> Connection<'_, S> {
             .zip(types.iter().zip(formats))
             .enumerate()
             .map(|(index, (value, (type_info, format)))| {
+                self.interrupt.check()?;
                 let value = value.as_deref();
                 decode_parameter(value, type_info, format, &time_zone)
                     .map_err(|error| error.with_context(format!("parameter ${}", index + 1)))
             });
-        let parameters = convert(size, || parameters.collect::<Result<_, SqlError>>())?;
+        let parameters = convert(size, || parameters.collect::<Result<_, SqlError>>());
+        if let (Err(_), Some(statement)) = (&parameters, &statement) {
+            // An enum type may have the label by now.
+            self.session.revalidate(&statement.statement)?;
+        }
+        let parameters = parameters?;
         memory.resize(size)?;
         if let Some(statement) = &statement {
             // Checks the formats before the statement runs.
             let formats = &bind.result_column_format_codes;
             ResultColumns::new(columns_of(statement), formats, time_zone)?;
         }
-        let portal = Portal {
+        let mut portal = Portal {
+            savepoint_number: self.session.savepoint_number(),
             statement,
             result_formats: bind.result_column_format_codes,
             state: PortalState::Bound(parameters),
             _memory: object_memory,
             _parameter_memory: memory,
         };
+        // Other statements may run before a named portal does, and it must not see their changes.
+        if !name.is_empty()
+            && portal
+                .statement
+                .as_ref()
+                .is_some_and(|prepared| self.session.is_query(&prepared.statement))
+        {
+            Box::pin(self.open_portal(&mut portal, deadline)).await?;
+        }
         self.portals.insert(name, portal, bytes);
         self.stream
             .put(&PgWireBackendMessage::BindComplete(BindComplete::new()))
+    }
+
+    /// Executes the statement of a portal that returns rows, unless it has run.
+    async fn open_portal(
+        &mut self,
+        portal: &mut Portal<S>,
+        deadline: Option<Instant>,
+    ) -> Result<(), SqlError> {
+        if let (PortalState::Bound(parameters), Some(prepared)) =
+            (&mut portal.state, &portal.statement)
+        {
+            let execute = self
+                .session
+                .execute(&prepared.statement, std::mem::take(parameters));
+            let Execution::Rows { cursor, tag } =
+                supervise(&self.interrupt, deadline, execute).await?
+            else {
+                return Err(SqlError::new("34000", "the portal is not a cursor"));
+            };
+            portal.state = PortalState::Open { cursor, tag };
+        }
+        Ok(())
     }
 
     fn find_statement(
@@ -376,14 +416,7 @@ impl<S: Session> Connection<'_, S> {
         let mut portal = self.portals.remove(&name).ok_or_else(unknown)?;
         let statement = portal.statement.clone().ok_or_else(unknown)?;
         let columns = statement.columns.as_ref().ok_or_else(unknown)?;
-        if let PortalState::Bound(parameters) = &mut portal.state {
-            let parameters = std::mem::take(parameters);
-            let execute = self.session.execute(&statement.statement, parameters);
-            match supervise(&self.interrupt, deadline, execute).await? {
-                Execution::Rows { cursor, tag } => portal.state = PortalState::Open { cursor, tag },
-                _ => return Err(unknown().into()),
-            }
-        }
+        self.open_portal(&mut portal, deadline).await?;
         let mut row_count = 0;
         if let PortalState::Open { cursor, tag } = &mut portal.state {
             let tag = *tag;

@@ -99,7 +99,10 @@ pub(crate) fn decode_binary(message: &[u8], type_info: &TypeInfo) -> Result<Datu
 fn date(days: i32) -> Result<Date, SqlError> {
     match days {
         i32::MIN | i32::MAX => Date::new(days),
-        _ => days.checked_add(EPOCH_DAY).and_then(Date::new),
+        _ => days
+            .checked_add(EPOCH_DAY)
+            .and_then(Date::new)
+            .filter(|date| date.is_finite()),
     }
     .ok_or_else(|| out_of_range("date"))
 }
@@ -107,7 +110,9 @@ fn date(days: i32) -> Result<Date, SqlError> {
 fn timestamp(micros: i64) -> Result<Timestamp, SqlError> {
     match micros {
         i64::MIN | i64::MAX => Timestamp::new(micros),
-        _ => micros.checked_add(EPOCH_MICROS).and_then(Timestamp::new),
+        _ => micros
+            .checked_add(EPOCH_MICROS)
+            .and_then(Timestamp::new_finite),
     }
     .ok_or_else(|| out_of_range("timestamp"))
 }

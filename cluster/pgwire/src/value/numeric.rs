@@ -62,19 +62,19 @@ pub(super) fn write(number: &Numeric, out: &mut BytesMut) {
     let weight = if first == end {
         0
     } else {
-        short(integer.len().div_ceil(4)) - 1 - short(first)
+        short(integer.len().div_ceil(4) - 1).wrapping_sub(short(first))
     };
-    out.put_i16(short(end - first));
-    out.put_i16(weight);
+    out.put_u16(short(end - first));
+    out.put_u16(weight);
     out.put_u16(sign);
-    out.put_i16(short(fraction.len()));
+    out.put_u16(short(fraction.len()));
     for digit in &digits[first..end] {
         out.put_u16(*digit);
     }
 }
 
-fn short(count: usize) -> i16 {
-    i16::try_from(count).expect("a numeric has at most 147,455 decimal digits")
+fn short(count: usize) -> u16 {
+    u16::try_from(count).expect("a numeric has at most 147,455 decimal digits")
 }
 
 /// Returns the number, or `None` for another format.
@@ -83,40 +83,27 @@ pub(super) fn decode(message: &[u8]) -> Option<Result<Numeric, InputError>> {
     let count = usize::from(reader.u16()?);
     let weight = i64::from(reader.i16()?);
     let sign = reader.u16()?;
-    let scale = usize::from(reader.u16()?);
-    let mut text = match sign {
-        POSITIVE => String::new(),
-        NEGATIVE => "-".to_owned(),
+    let scale = reader.u16()?;
+    let is_negative = match sign {
+        POSITIVE => false,
+        NEGATIVE => true,
         NAN => return Some(Ok(Numeric::NAN)),
         INFINITY => return Some(Ok(Numeric::INFINITY)),
         NEGATIVE_INFINITY => return Some(Ok(Numeric::NEGATIVE_INFINITY)),
         _ => return None,
     };
-    if scale > usize::from(NUMERIC_SCALE_MAX) || reader.0.len() != 2 * count {
+    if scale > NUMERIC_SCALE_MAX || reader.0.len() != 2 * count {
         return None;
     }
-    let start = text.len();
+    let mut text = String::new();
     for _ in 0..count {
         let digit = reader.u16().filter(|digit| *digit < 10_000)?;
         write!(text, "{digit:04}").ok()?;
     }
-    // The integer is a multiple of 10^exponent; make it one of 10^-scale.
-    let exponent = 4 * (weight + 1 - i64::try_from(count).ok()?);
-    let missing = exponent + i64::try_from(scale).ok()?;
-    match usize::try_from(missing) {
-        Ok(missing) if scale > 0 => text.extend(repeat_n('0', missing)),
-        // `1e1000` is short.
-        Ok(missing) => write!(text, "{}e{missing}", if count == 0 { "0" } else { "" }).ok()?,
-        Err(_) => {
-            let excess = usize::try_from(-missing).ok()?;
-            text.truncate(text.len().saturating_sub(excess).max(start));
-        }
-    }
-    if text.len() == start {
-        text.push('0');
-    }
-    if scale > 0 {
-        write!(text, "e-{scale}").ok()?;
-    }
-    Some(text.parse())
+    Some(Numeric::from_digits(
+        is_negative,
+        text,
+        4 * (weight + 1),
+        scale,
+    ))
 }

@@ -83,6 +83,8 @@ async fn statements_portals_and_cursors_hold_memory_of_the_pool() {
     for text in [
         format!("PREPARE a AS {query}"),
         "PREPARE b AS TABLE v".to_owned(),
+        "SELECT pg_notify('c', repeat('a', 7999))".to_owned(),
+        "SELECT set_config('a.b', repeat('a', 20000), true); SAVEPOINT s".to_owned(),
         format!("DECLARE c CURSOR FOR {query}"),
     ] {
         transaction.batch_execute(&text).await.unwrap();

@@ -21,6 +21,7 @@ mod limits;
 mod login;
 mod monitor;
 mod privileges;
+mod protocol;
 mod serializable;
 mod shared;
 mod statements;

@@ -108,6 +108,10 @@ impl<'a> Change<'a> {
             self.write(row, Some(&StoredDefinition::NextId(next.get())))?;
         }
         require_locks(self.base.catalog, &self.catalog, self.writes);
+        if let Some(pool) = self.base.session.memory_pool() {
+            self.catalog
+                .set_memory(pool.reserve(self.catalog.copy_bytes())?);
+        }
         self.writes.set_catalog(self.catalog);
         Ok(self.notices)
     }

@@ -248,6 +248,24 @@ impl WriteSet {
         rows.next().is_none() && entries.next().is_none() && self.schemas.is_empty()
     }
 
+    /// Reports whether the transaction has changed a definition that others can see.
+    pub fn has_definitions(&self) -> bool {
+        let prefix = TableId::DEFINITIONS.get().to_be_bytes();
+        let mut rows = self
+            .rows
+            .range::<[u8], _>((Bound::Included(&prefix[..]), Bound::Unbounded));
+        rows.next().is_some_and(|(key, _)| key.starts_with(&prefix))
+    }
+
+    /// Drops the catalogues that were replaced since a savepoint. No rollback may end at it, or after it.
+    pub fn drop_catalogs_since(&mut self, savepoint: Savepoint) {
+        for undo in &mut self.undo_log[savepoint.0..] {
+            if let Undo::Catalog(previous) = undo {
+                *previous = None;
+            }
+        }
+    }
+
     /// Reports whether the transaction sees rows that others do not.
     pub fn has_own_rows(&self) -> bool {
         !self.rows.is_empty() || !self.entries.is_empty()

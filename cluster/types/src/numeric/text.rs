@@ -11,6 +11,26 @@ const TYPE_NAME: &str = "numeric";
 /// PostgreSQL refuses larger exponents, even of zero.
 const EXPONENT_MAX: i64 = 1_073_741_822;
 
+impl Numeric {
+    /// Creates the number `±0.digits × 10^exponent`, truncated to a scale.
+    pub fn from_digits(
+        is_negative: bool,
+        mut digits: String,
+        exponent: i64,
+        scale: u16,
+    ) -> Result<Self, InputError> {
+        if !digits.bytes().all(|digit| digit.is_ascii_digit())
+            || !(-EXPONENT_MAX..=EXPONENT_MAX).contains(&exponent)
+        {
+            return Err(InputError::syntax(TYPE_NAME, &digits));
+        }
+        digits.truncate(usize::try_from(exponent + i64::from(scale)).unwrap_or(0));
+        Digits::new(is_negative, digits.into_bytes(), exponent)
+            .into_numeric(scale.into())
+            .map_err(|NumericOverflow| InputError::NumericOverflow)
+    }
+}
+
 impl FromStr for Numeric {
     type Err = InputError;
 

@@ -297,17 +297,17 @@ async fn sequences_of_concurrent_definitions_are_separate() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path()).await;
     let (first, second) = (server.connect().await, server.connect().await);
-    rows(&first, "BEGIN; CREATE TABLE draft (id serial)")
-        .await
-        .unwrap();
+    let draft = "BEGIN; CREATE TABLE draft (id serial); SELECT setval('draft_id_seq', 100)";
+    rows(&first, draft).await.unwrap();
     rows(&second, "CREATE TABLE orders (id serial, x int)")
         .await
         .unwrap();
     let insert = "INSERT INTO orders (x) VALUES (0), (0) RETURNING id";
     assert_eq!(rows(&second, insert).await.unwrap(), "1;2");
-    rows(&first, "SELECT setval('draft_id_seq', 1, false); ROLLBACK")
-        .await
-        .unwrap();
+    assert_eq!(
+        failure(&first, "SELECT setval('draft_id_seq', 1, false)").await,
+        "40001"
+    );
     assert_eq!(rows(&second, insert).await.unwrap(), "3;4");
     server.stop().await;
 }

@@ -420,8 +420,11 @@ pub(super) fn label_error(error: &EnumError) -> SqlError {
     }
 }
 
-/// Checks that no two columns have the same name.
+/// Checks that a table has columns, and that no two have the same name.
 fn check_names(table: &Table) -> Result<(), SqlError> {
+    if table.columns.is_empty() {
+        return Err(SqlError::unsupported("a table without columns"));
+    }
     for (index, column) in table.columns.iter().enumerate() {
         if table.columns[..index]
             .iter()

@@ -188,6 +188,11 @@ bench-network: ## load-test a network of four processes, and compare it with Com
 bench-pgbench: ## run pgbench here and on PostgreSQL 15, alternately
 	scripts/postgres.sh --tcp --durable scripts/bench-pgbench.sh
 
+.PHONY: bench-tables
+bench-tables: ## in a release build: replay the recorded chains, and search for the worst inputs of shared databases
+	scripts/cargo test --locked --release -p pyralog-chain --test ledger -- --include-ignored --nocapture --test-threads 1 \
+	  replay:: golden_results worst_inputs
+
 .PHONY: bench-cluster
 bench-cluster: ## measure durable writes of three members, and compare them with etcd (needs Go)
 	scripts/bench-cluster.sh
@@ -229,6 +234,11 @@ fuzz: ## fuzz every decoder for FUZZ_SECONDS each (60)
 fuzz-sql: ## run SQLsmith, then the checks TLP and NoREC, on both engines and PostgreSQL, for FUZZ_SECONDS each (60)
 	scripts/programs.sh pyralog-node
 	for mode in sqlsmith logic; do scripts/fuzz-sql.py target/bin/pyralog-node $$mode --seconds $(FUZZ_SECONDS); done
+
+.PHONY: fuzz-tables
+fuzz-tables: ## fuzz the compiled commands of shared databases for FUZZ_SECONDS (60), from FUZZ_SEED
+	FUZZ_SEED=$${FUZZ_SEED:-$$(date +%s)} FUZZ_SECONDS=$(FUZZ_SECONDS) scripts/cargo test --locked -p pyralog-deps -p pyralog-chain \
+	  --test ledger -- --ignored --nocapture fuzz_compiled_commands
 
 .PHONY: fuzz-api
 fuzz-api: ## fuzz REST and GraphQL with Schemathesis, five minutes each

@@ -8,10 +8,8 @@ use pyralog_primitives::state::{
 };
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::zk::{ProofWithInputs, ShieldedAction, ShieldedKind, StatementId};
-use pyralog_primitives::{
-    Address, Amount, DurationMs, Hash, Height, LeafIndex, TimestampMs, TransactionId,
-};
-use pyralog_sql::shared::CatalogCache;
+use pyralog_primitives::{Address, Amount, DurationMs, Hash, Height, LeafIndex, TimestampMs};
+use pyralog_tables::CatalogCache;
 
 use crate::action_error::{ActionError, ActionFailure};
 use crate::events;
@@ -33,7 +31,6 @@ pub(crate) struct ActionExecutor<'a, R> {
     pub(crate) height: Height,
     pub(crate) time: TimestampMs,
     pub(crate) fee_max: Amount,
-    pub(crate) transaction: TransactionId,
     /// Compute that the transaction has left. Actions whose cost depends on the state subtract from it.
     pub(crate) compute_left: u64,
     pub(crate) catalogs: &'a mut CatalogCache,

@@ -11,7 +11,7 @@ use pyralog_primitives::zk::{ShieldedKind, StatementId};
 use pyralog_primitives::{
     Address, Amount, Hash, LeafCount, LeafIndex, ProposalId, RollupAccountId,
 };
-use pyralog_sql::shared::Outcome;
+use pyralog_tables::Outcome;
 
 const ACCOUNT: Name = Name::from_static("account");
 const AMOUNT: Name = Name::from_static("amount");

@@ -29,7 +29,7 @@ use pyralog_primitives::write_set::WriteSet;
 use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, Height, Nonce, PublicKey, TimestampMs, TransactionId,
 };
-use pyralog_sql::shared::CatalogCache;
+use pyralog_tables::CatalogCache;
 
 use crate::action::ActionExecutor;
 use crate::action_error::{ActionError, ActionFailure};
@@ -195,7 +195,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
         let mut account = before;
         let unreserved = expect_within_supply(before.balance.checked_sub(body.sender_fee_max()));
         account.balance = unreserved;
-        let (compute_used, outcome) = self.run(candidate, sender, &mut account)?;
+        let (compute_used, outcome) = self.run(body, sender, &mut account)?;
         let is_free = self.rules.config.free_transactions_per_block().is_some();
         let base_fee = if is_free {
             Amount::ZERO
@@ -283,7 +283,7 @@ impl<'a, R: StateReader> Execution<'a, R> {
     /// Runs the actions until one fails. Returns the compute used.
     fn run(
         &mut self,
-        ExecutableTransaction { body, id, .. }: ExecutableTransaction<'_>,
+        body: &TransactionBody,
         sender: Address,
         account: &mut AccountState,
     ) -> Result<(Compute, Outcome), StateError<R::Error>> {
@@ -296,7 +296,6 @@ impl<'a, R: StateReader> Execution<'a, R> {
             height: self.context.height,
             time: self.context.time,
             fee_max: body.fee_max,
-            transaction: id,
             compute_left: 0,
             catalogs: &mut self.catalogs,
         };

@@ -1,6 +1,6 @@
 //! Shared databases: runs SQL commands against the state.
 //!
-//! [`pyralog_sql::shared`] has the rules. This module gives it the rows of one database, and writes its
+//! [`pyralog_tables`] has the rules. This module gives it the rows of one database, and writes its
 //! changes.
 
 use std::cell::Cell;
@@ -11,7 +11,7 @@ use pyralog_primitives::action::{Key, Name};
 use pyralog_primitives::receipt::Event;
 use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
-use pyralog_sql::shared::{CommandContext, DatabaseReader, SharedCommand, execute};
+use pyralog_tables::{CommandContext, DatabaseReader, SharedCommand, execute};
 use pyralog_types::SqlState;
 use pyralog_types::storage::{Direction, KeyRange, StorageError};
 
@@ -33,7 +33,6 @@ impl<R: StateReader> ActionExecutor<'_, R> {
             genesis: self.rules.genesis,
             database,
             sender: self.sender,
-            transaction: self.transaction,
             height: self.height,
             time: self.time,
             compute_max: Compute::new(self.compute_left),
@@ -61,7 +60,7 @@ impl<R: StateReader> ActionExecutor<'_, R> {
         Ok(events::sql(database, self.sender, effects.outcome))
     }
 
-    /// Checks that the sender may create a database. Its owners can make all nodes run SQL, so they must be known.
+    /// Checks that the sender may create a database.
     fn check_creator(&mut self) -> Result<(), ActionFailure<R::Error>> {
         if self.rules.statements.is_development() {
             return Ok(());

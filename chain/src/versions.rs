@@ -12,6 +12,8 @@ use crate::rules::Rules;
 pub(crate) const REFUSE_ZERO_ADDRESS: RulesVersion = RulesVersion::new(2);
 
 const _: () = assert!(REFUSE_ZERO_ADDRESS.get() == RULES_VERSION_MAX.get());
+// All rules versions so far accept this compiled form, and no other.
+const _: () = assert!(pyralog_tables::FORM_VERSION == 1);
 
 impl Rules {
     /// Reports whether the next block follows a change of the rules.

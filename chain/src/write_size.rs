@@ -21,7 +21,7 @@ use pyralog_primitives::transaction::TRANSACTION_BYTES_MAX;
 use pyralog_primitives::validators::VALIDATOR_COUNT_MAX;
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{ByteCount, Hash};
-use pyralog_sql::shared::{CHANGE_BYTES_MAX, CHANGE_COUNT_MAX};
+use pyralog_tables::{CHANGE_BYTES_MAX, CHANGE_COUNT_MAX};
 
 use crate::membership::{
     CANDIDATE_COUNT_MAX, DelegatorState, Economy, SLASHED_PER_BLOCK_MAX, UNBONDINGS_PER_BLOCK_MAX,

@@ -48,6 +48,12 @@ pub(crate) enum CliError {
         "a proof of a shared table shows the current row with all public columns; remove --columns, --version and --history"
     )]
     SharedProofOptions,
+    #[error("only tables of shared databases have proofs of absence; remove --absent")]
+    AbsenceInLocalTable,
+    #[error("the node has built a command that cannot be shown as SQL: {0}; nothing was signed")]
+    UnreadableCommand(String),
+    #[error("the command of the node differs from --expect; nothing was signed")]
+    UnexpectedCommand,
     #[error("the primary key of {table} has {count} columns; pass a value for each")]
     KeyLength { table: String, count: usize },
     #[error("the name '{0}' is too long for the name of its account key; use a shorter one")]

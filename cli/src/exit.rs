@@ -19,6 +19,7 @@ impl CommandError for CliError {
             | Self::MultisiteCounter(_)
             | Self::MembershipWithWork
             | Self::SharedProofOptions
+            | Self::AbsenceInLocalTable
             | Self::KeyLength { .. }
             | Self::LongMemberName(_)
             | Self::MemberOfOtherNetwork { .. }
@@ -32,6 +33,7 @@ impl CommandError for CliError {
             Self::Import(problem) => exit_of_import(problem),
             Self::NoEndpointFile { .. }
             | Self::UnexpectedSqlResponse
+            | Self::UnreadableCommand(_)
             | Self::Authority { .. }
             | Self::NotMonitored(_)
             | Self::WitnessUnreachable { .. }
@@ -68,6 +70,7 @@ impl CommandError for CliError {
             | Self::WeakKey(_)
             | Self::Password(_)
             | Self::PasswordsDiffer
+            | Self::UnexpectedCommand
             | Self::Mnemonic(_)
             | Self::Unlock { .. }
             | Self::OutOfMemory(_)

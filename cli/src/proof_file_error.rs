@@ -41,7 +41,7 @@ pub(crate) enum ProofFileError {
     #[error("invalid proof in {file}: {problem}. {}", Step::Claim.trust_advice())]
     InvalidSharedRow {
         file: String,
-        problem: pyralog_sql::shared::SharedProofError,
+        problem: pyralog_tables::SharedProofError,
     },
     #[error(
         "invalid range proof in {file}: it is forged, or was made with another key. {}",

@@ -13,7 +13,7 @@ const LIMITS: Limits = Limits {
     memory_bytes: 8 << 20,
     value_bytes: 1 << 20,
     pool: None,
-    total_work: None,
+    is_metered: false,
 };
 /// Statements of an input that are executed.
 const STATEMENT_COUNT_MAX: usize = 32;

@@ -27,7 +27,6 @@ use pyralog_primitives::{
     Address, Amount, BlockCount, Compute, GenesisHash, Height, Nonce, SecretKey, TransactionId,
 };
 use pyralog_session::{ChainView, SharedChain, Submitted};
-use pyralog_sql::shared;
 use pyralog_store::replica::Prover;
 use pyralog_store::{Store, View};
 use pyralog_types::storage::StorageError;
@@ -235,8 +234,8 @@ fn to_submitted(receipt: &Receipt) -> Result<Submitted, SqlError> {
             };
             Ok(Submitted::Applied(
                 match number("count").zip(number("needed")) {
-                    Some((count, needed)) => shared::Outcome::Voted { count, needed },
-                    None => shared::Outcome::Committed,
+                    Some((count, needed)) => pyralog_tables::Outcome::Voted { count, needed },
+                    None => pyralog_tables::Outcome::Committed,
                 },
             ))
         }
@@ -260,6 +259,10 @@ fn to_submitted(receipt: &Receipt) -> Result<Submitted, SqlError> {
 struct StoreView(View);
 
 impl ChainView for StoreView {
+    fn database_names(&self, count_max: usize) -> Result<Vec<Name>, StorageError> {
+        self.0.database_names(count_max).map_err(StorageError::new)
+    }
+
     fn head(&self) -> Height {
         self.0.head().height
     }

@@ -33,7 +33,9 @@ pub(crate) enum Component {
     Records,
     /// SQL values and commands.
     Types,
-    /// SQL engine, which the chain and the cluster use; and the system catalogue.
+    /// Compiled form of shared databases, which the chain and the SQL engine use.
+    Tables,
+    /// SQL parser, engine and system catalogue. The chain must not use them.
     Sql,
     Chain,
     Api,
@@ -62,17 +64,17 @@ pub(crate) enum Component {
 
 use Component::{
     Api, Chain, Cli, Cluster, Config, Consensus, Engine, Fuzz, Genesis, Io, Keys, Kv, Members,
-    Node, P2p, Primitives, Records, Safety, Sdk, Seeds, Server, Signer, Sim, Sql, Store, Terminal,
-    TestSupport, Testnet, Tidy, Tree, Types, Zk,
+    Node, P2p, Primitives, Records, Safety, Sdk, Seeds, Server, Signer, Sim, Sql, Store, Tables,
+    Terminal, TestSupport, Testnet, Tidy, Tree, Types, Zk,
 };
 
 const CLI_DEPENDENCIES: &[Component] = &[
-    Primitives, Keys, Genesis, Chain, Safety, Io, Signer, Terminal, Cluster, Records, Types, Sql,
-    Api, Sdk, Members, Config, Zk,
+    Primitives, Keys, Genesis, Chain, Safety, Io, Signer, Terminal, Cluster, Records, Types,
+    Tables, Sql, Api, Sdk, Members, Config, Zk,
 ];
 const NODE_DEPENDENCIES: &[Component] = &[
     Primitives, Keys, Genesis, Zk, Consensus, Engine, Safety, Io, Signer, Terminal, P2p, Cluster,
-    Tree, Records, Types, Sql, Chain, Api, Sdk, Members, Config, Kv, Store, Server, Node,
+    Tree, Records, Types, Tables, Sql, Chain, Api, Sdk, Members, Config, Kv, Store, Server, Node,
 ];
 const TESTNET_DEPENDENCIES: &[Component] = &[
     Primitives,
@@ -91,6 +93,7 @@ const TESTNET_DEPENDENCIES: &[Component] = &[
     Tree,
     Records,
     Types,
+    Tables,
     Sql,
     Chain,
     Api,
@@ -134,7 +137,11 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     ("cluster/records", Records, &[Primitives]),
     ("cluster/types", Types, &[Primitives, Records]),
     ("cluster/parser", Sql, &[Types]),
-    ("cluster/sql", Sql, &[Primitives, Records, Types, Sql]),
+    (
+        "cluster/sql",
+        Sql,
+        &[Primitives, Records, Types, Tables, Sql],
+    ),
     (
         "cluster/archive",
         Cluster,
@@ -158,9 +165,14 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "cluster/*",
         Cluster,
-        &[Primitives, Io, Kv, Records, Types, Sql, Cluster],
+        &[Primitives, Io, Kv, Records, Types, Tables, Sql, Cluster],
     ),
-    ("chain", Chain, &[Primitives, Genesis, Zk, Tree, Types, Sql]),
+    (
+        "chain",
+        Chain,
+        &[Primitives, Genesis, Zk, Tree, Types, Tables],
+    ),
+    ("chain/tables", Tables, &[Primitives, Records, Types]),
     ("chain/tree", Tree, &[Primitives]),
     (
         "chain/store",
@@ -202,7 +214,7 @@ const POLICIES: &[(&str, Component, &[Component])] = &[
     (
         "testnet/fixtures",
         TestSupport,
-        &[Primitives, Records, Types, Sql],
+        &[Primitives, Records, Types, Tables, Sql],
     ),
     ("testnet/kit", TestSupport, &[]),
     ("testnet/limit", TestSupport, &[Primitives, Tree]),
@@ -238,8 +250,8 @@ impl Policy {
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        // The tests of the ledger run the sequencer of rollups, which depends on the ledger.
-        let is_within_chain = (self.component, other) == (Chain, Chain);
+        // The tests of the ledger run the sequencer of rollups, which depends on the ledger, and compile SQL.
+        let is_within_chain = matches!((self.component, other), (Chain, Chain | Sql));
         matches!(other, Sim | Seeds | TestSupport) || is_within_chain || self.may_use(other)
     }
 
@@ -258,6 +270,7 @@ impl Policy {
                 | Tree
                 | Records
                 | Types
+                | Tables
                 | Sql
                 | Chain
                 | Config

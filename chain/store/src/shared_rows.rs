@@ -8,12 +8,12 @@ use std::ops::ControlFlow;
 
 use pyralog_kv::{Cursor, KeyBounds, ReadError, Reader, ScanKind, corrupt_row};
 use pyralog_primitives::Height;
-use pyralog_primitives::action::KEY_BYTES_MAX;
-use pyralog_primitives::state::{RowRange, VisitRow};
+use pyralog_primitives::action::{KEY_BYTES_MAX, Name};
+use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 
 use crate::error::HistoryError;
 use crate::rows::{State, Versions};
-use crate::state_row::{StateRow, database_prefix};
+use crate::state_row::{ROW, StateRow, database_prefix};
 use crate::store::Store;
 use crate::view::View;
 
@@ -25,6 +25,24 @@ impl Store {
 }
 
 impl View {
+    /// Returns the names of the first shared databases, with one seek for each.
+    pub fn database_names(&self, count_max: usize) -> Result<Vec<Name>, ReadError> {
+        let (reader, mut names, mut start) = (self.reader(), Vec::new(), vec![ROW]);
+        while names.len() < count_max {
+            let cursor =
+                reader.scan::<State>(KeyBounds::between(start, vec![ROW + 1]), ScanKind::Cached);
+            let Some(StateKey::Row { database, .. }) =
+                cursor.row::<State, _>(|row, _| row.key())?
+            else {
+                break;
+            };
+            start = database_prefix(&database);
+            start.extend([u8::MAX; KEY_BYTES_MAX + 1]);
+            names.push(database);
+        }
+        Ok(names)
+    }
+
     /// Passes rows of a shared database to `visit`, until it breaks.
     pub fn scan_rows(&self, range: RowRange<'_>, visit: VisitRow<'_>) -> Result<(), ReadError> {
         scan_current(&self.reader(), range, visit)

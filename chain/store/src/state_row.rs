@@ -27,7 +27,7 @@ const VALIDATOR: u8 = 14;
 const DELEGATOR: u8 = 15;
 const PROPOSAL: u8 = 19;
 const VOTE: u8 = 20;
-const ROW: u8 = 40;
+pub(crate) const ROW: u8 = 40;
 /// Separator after a name.
 const END_OF_NAME: u8 = 0;
 

@@ -1,4 +1,14 @@
-//! Shared databases in the ledger. The tests of the SQL engine cover their commands.
+//! Shared databases in the ledger, and their compiled form. The tests of the SQL engine cover the commands of sessions.
+
+mod attacks;
+mod costs;
+#[path = "../../../primitives/tests/formats/counting_allocator.rs"]
+mod counting_allocator;
+mod database;
+mod expressions;
+mod fuzz;
+mod generate;
+mod golden;
 
 use pyralog_chain::{ActionError, Application};
 use pyralog_genesis::{
@@ -9,7 +19,8 @@ use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::receipt::Outcome;
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Amount, ByteCount, Compute, TimestampMs};
-use pyralog_sql::shared::{SchemaChanges, build_create};
+use pyralog_sql::shared::build_create;
+use pyralog_tables::SchemaChanges;
 
 use crate::fixtures::{address, body, certify, draft, key, new_ledger, validator};
 

@@ -23,6 +23,9 @@ pub(crate) struct ProveRow {
     /// Show these private columns of a shared table [default: none]
     #[arg(long, value_name = "NAME,…", value_delimiter = ',', conflicts_with_all = ["columns", "version", "history", "current"])]
     pub(crate) disclose: Vec<String>,
+    /// Prove that a shared table has no row with the key
+    #[arg(long, conflicts_with_all = ["columns", "disclose", "version", "history", "current"])]
+    pub(crate) absent: bool,
     #[arg(
         long,
         value_name = "N",

@@ -118,6 +118,9 @@ Example:
         database: Name,
         /// Statements, separated by semicolons
         statements: String,
+        /// Sign only if the command prints as this SQL, which --dry-run shows after "signs:"
+        #[arg(long, value_name = "SQL")]
+        expect: Option<String>,
         /// SQL server of the node [default: PGHOST and PGPORT, else the node that started last]
         #[arg(long, value_name = "URL")]
         url: Option<pyralog_client::ServerUrl>,

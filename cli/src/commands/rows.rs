@@ -69,6 +69,9 @@ async fn request_proof(
         table.client.close().await;
         return Ok((None, proof?));
     }
+    if args.absent {
+        return Err(CliError::AbsenceInLocalTable);
+    }
     let mut client = table.client;
     let request = RowRequest {
         table: &args.table,

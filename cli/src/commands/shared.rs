@@ -2,12 +2,14 @@
 
 use pyralog_genesis::{Genesis, format_time};
 use pyralog_primitives::action::{Action, Name, SqlCommand};
-use pyralog_primitives::codec::Canonical as _;
+use pyralog_primitives::codec::Canonical;
 use pyralog_primitives::text::decode_hex;
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, TimestampMs};
 use pyralog_records::ProvedValue;
-use pyralog_sql::shared::{ProvedCell, SharedRowProof};
+use pyralog_sql::shared::print_steps;
+use pyralog_tables::{AbsenceProof, CompiledCatalog, ProvedCell, SharedCommand, SharedRowProof};
 use pyralog_terminal::{format_rows, format_table};
+use pyralog_types::SqlError;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::runtime;
@@ -122,11 +124,20 @@ pub(super) async fn query_proof(
         conditions.push(format!("{column} = {}", literal(value)));
     }
     let disclosed: Vec<String> = args.disclose.iter().map(|name| literal(name)).collect();
-    let prove = format!(
-        "SELECT prove_row(_key, ARRAY[{}]::text[]) FROM {relation} WHERE {}",
-        disclosed.join(", "),
-        conditions.join(" AND ")
-    );
+    let prove = if args.absent {
+        let values: Vec<String> = args.key.iter().map(|value| literal(value)).collect();
+        format!(
+            "SELECT prove_absent({}, ARRAY[{}])",
+            table.regclass(),
+            values.join(", ")
+        )
+    } else {
+        format!(
+            "SELECT prove_row(_key, ARRAY[{}]::text[]) FROM {relation} WHERE {}",
+            disclosed.join(", "),
+            conditions.join(" AND ")
+        )
+    };
     let proof =
         single(table.client.query(&prove).await?).ok_or_else(|| pyralog_sdk::Error::NoSuchRow {
             table: args.table.clone(),
@@ -141,6 +152,7 @@ pub(super) async fn query_proof(
 pub(super) fn prepare_action(
     database: &Name,
     statements: &str,
+    expected: Option<&str>,
     url: Option<&ServerUrl>,
     account: Address,
     context: &Context<'_>,
@@ -164,12 +176,22 @@ pub(super) fn prepare_action(
     let shown = single(runtime.map_err(CliError::Runtime)?.block_on(prepare)?);
     let parsed = shown.and_then(|shown| {
         let (compute, command) = shown.split_once(' ')?;
+        let (command, catalog) = command.split_once(' ')?;
         Some((
             SqlCommand::new(decode_hex(command).ok()?).ok()?,
             compute.parse().ok()?,
+            decode_hex(catalog).ok()?,
         ))
     });
-    let (command, compute) = parsed.ok_or(CliError::UnexpectedSqlResponse)?;
+    let (command, compute, catalog) = parsed.ok_or(CliError::UnexpectedSqlResponse)?;
+    let statements = print_command(&command, &catalog)
+        .map_err(|reason| CliError::UnreadableCommand(sanitize(reason.message()).to_string()))?;
+    for statement in statements.lines() {
+        context.console.info(format_args!("signs: {statement}"));
+    }
+    if expected.is_some_and(|expected| expected.trim() != statements) {
+        return Err(CliError::UnexpectedCommand);
+    }
     Ok((
         Action::Sql {
             database: database.clone(),
@@ -177,6 +199,104 @@ pub(super) fn prepare_action(
         },
         Compute::new(compute),
     ))
+}
+
+/// Returns the SQL of a command from a node that is not trusted. Validators refuse it unless the catalogue is theirs.
+fn print_command(command: &[u8], catalog: &[u8]) -> Result<String, SqlError> {
+    let catalog = CompiledCatalog::decode(catalog)?;
+    match SharedCommand::decode(command)? {
+        SharedCommand::Commit(commit) if commit.catalog_hash == catalog.hash() => {
+            print_steps(&commit.steps, &catalog)
+        }
+        _ => Err(SqlError::parameter(
+            "it is not a commit for the catalogue that the node has sent",
+        )),
+    }
+}
+
+/// Content of a proof file of an absent key, for JSON output.
+#[derive(Serialize)]
+pub(super) struct AbsenceView {
+    proved: bool,
+    kind: &'static str,
+    database: Name,
+    table: String,
+    key: Map<String, Value>,
+    /// Height after which no row had the key.
+    height: Height,
+    chain_id: String,
+    genesis: GenesisHash,
+}
+
+/// Decodes and verifies a proof file of an absent key.
+pub(super) fn verify_absence(
+    file: &str,
+    bytes: &[u8],
+    genesis: &Genesis,
+) -> Result<(String, AbsenceView), ProofFileError> {
+    let proof: AbsenceProof = decode(file, bytes)?;
+    let [height, table_height] = [&proof.row, &proof.table].map(|chain| {
+        chain
+            .verify(&genesis.trust_root())
+            .map_err(|problem| ProofFileError::from_proof_error(file.to_owned(), problem))
+    });
+    let height = height?;
+    let absent =
+        proof
+            .open(height, table_height?)
+            .map_err(|problem| ProofFileError::InvalidSharedRow {
+                file: file.to_owned(),
+                problem,
+            })?;
+    let (mut key, mut texts) = (Map::new(), Vec::new());
+    for (column, cell) in absent.columns {
+        let (name, type_name, value) = (
+            column.name.as_str(),
+            column.type_name.as_str(),
+            ProvedValue::Cell(cell),
+        );
+        key.insert(name.to_owned(), value_json(type_name, value));
+        texts.push(format!(
+            "{} = {}",
+            quoted_name(name),
+            value_text(type_name, value)
+        ));
+    }
+    let view = AbsenceView {
+        proved: true,
+        kind: "absent_key",
+        database: absent.database,
+        table: absent.schema.table.as_str().to_owned(),
+        key,
+        height,
+        chain_id: genesis.chain_id().to_string(),
+        genesis: genesis.hash(),
+    };
+    let mut parts = vec![format_table(&[
+        (
+            "proved",
+            &format!("that no row had this key after height {height}"),
+        ),
+        (
+            "table",
+            &format!(
+                "{} of the shared database {}",
+                sanitize(&view.table),
+                view.database
+            ),
+        ),
+        ("key", &texts.join(", ")),
+        ("network", &view.chain_id),
+        ("genesis", &view.genesis),
+        ("not proved", &"that there was no such row before or since"),
+    ])];
+    parts.extend(
+        [&proof.row, &proof.table]
+            .iter()
+            .filter_map(|chain| WorkView::of(&chain.certificate))
+            .map(|work| format_rows(&work.rows())),
+    );
+    Ok((parts.join("\n"), view))
 }
 
 /// Content of a proof file of a shared row, for JSON output.
@@ -196,8 +316,8 @@ pub(super) struct SharedRowView {
     genesis: GenesisHash,
 }
 
-pub(super) fn decode(file: &str, bytes: &[u8]) -> Result<SharedRowProof, ProofFileError> {
-    SharedRowProof::decode(bytes).map_err(|problem| ProofFileError::Corrupt {
+pub(super) fn decode<T: Canonical>(file: &str, bytes: &[u8]) -> Result<T, ProofFileError> {
+    T::decode(bytes).map_err(|problem| ProofFileError::Corrupt {
         file: file.to_owned(),
         problem,
     })
@@ -209,7 +329,7 @@ pub(super) fn verify(
     bytes: &[u8],
     genesis: &Genesis,
 ) -> Result<(String, SharedRowView), ProofFileError> {
-    let proof = decode(file, bytes)?;
+    let proof: SharedRowProof = decode(file, bytes)?;
     let height = proof.chain.verify(&genesis.trust_root());
     let height =
         height.map_err(|problem| ProofFileError::from_proof_error(file.to_owned(), problem))?;

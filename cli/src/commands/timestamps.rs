@@ -16,6 +16,7 @@ use pyralog_primitives::chain_proof::ChainProof;
 use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::{Hash, TimestampMs};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
+use pyralog_tables::{AbsenceProof, SharedRowProof};
 use serde::Serialize;
 
 use super::proofs::write_file;
@@ -116,12 +117,13 @@ pub(super) fn default_target(file: &Path, ending: &str) -> PathBuf {
 
 /// Decodes a proof file and returns its headers, without verifying anything.
 pub(super) fn read_headers(file: &str, bytes: &[u8]) -> Result<TimestampedHeaders, ProofFileError> {
-    if bytes.starts_with(&pyralog_sql::shared::SharedRowProof::MAGIC) {
-        return Ok(TimestampedHeaders::new([&super::shared::decode(
-            file, bytes,
-        )?
-        .chain
-        .header]));
+    if bytes.starts_with(&SharedRowProof::MAGIC) {
+        let proof: SharedRowProof = super::shared::decode(file, bytes)?;
+        return Ok(TimestampedHeaders::new([&proof.chain.header]));
+    }
+    if bytes.starts_with(&AbsenceProof::MAGIC) {
+        let proof: AbsenceProof = super::shared::decode(file, bytes)?;
+        return Ok(TimestampedHeaders::new([&proof.row.header]));
     }
     if RowProof::has_magic(bytes) {
         let proof = RowProof::decode(bytes).map_err(|problem| ProofFileError::Corrupt {

@@ -11,7 +11,7 @@ use pyralog_primitives::{
     Address, Amount, ByteCount, Compute, GenesisHash, Height, Nonce, PublicKey, SecretKey,
     TransactionId,
 };
-use pyralog_sql::shared::{ReaderSecret, SharedCommand};
+use pyralog_tables::{ReaderSecret, SharedCommand};
 use serde::Serialize;
 
 use super::json_file;
@@ -97,9 +97,17 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
         TxCommand::Sql {
             database,
             statements,
+            expect,
             url,
             sending,
-        } => send_sql(database, statements, url.as_ref(), sending, context),
+        } => send_sql(
+            database,
+            statements,
+            expect.as_deref(),
+            url.as_ref(),
+            sending,
+            context,
+        ),
         TxCommand::Notarize(args) => {
             args.document.check_stdin(args.sending.password_file())?;
             let digest = args.document.digest()?;
@@ -318,6 +326,7 @@ fn publish_key(
 fn send_sql(
     database: &Name,
     statements: &str,
+    expected: Option<&str>,
     url: Option<&ServerUrl>,
     sending: &SendOptions,
     context: &Context<'_>,
@@ -326,7 +335,7 @@ fn send_sql(
         .public_key()
         .address();
     let (action, compute) =
-        super::shared::prepare_action(database, statements, url, account, context)?;
+        super::shared::prepare_action(database, statements, expected, url, account, context)?;
     send_with_compute(vec![action], compute, None, None, sending, context)
 }
 

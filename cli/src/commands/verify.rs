@@ -11,7 +11,7 @@ use pyralog_primitives::finality::FinalityRule;
 use pyralog_primitives::validators::{Validator, ValidatorSet};
 use pyralog_primitives::{Address, BlockId, GenesisHash, Height, TimestampMs, VotingPower};
 use pyralog_records::{ROW_PROOF_BYTES_MAX, RowProof};
-use pyralog_sql::shared::SharedRowProof;
+use pyralog_tables::{AbsenceProof, SharedRowProof};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -144,6 +144,10 @@ pub(super) fn verify(args: &VerifyProof, console: &Console) -> Result<(), CliErr
     if args.document.is_none() {
         if bytes.starts_with(&SharedRowProof::MAGIC) {
             let (text, view) = shared::verify(&file, &bytes, &genesis).map_err(reject)?;
+            return print_proved(text, &view, &bytes, args, console);
+        }
+        if bytes.starts_with(&AbsenceProof::MAGIC) {
+            let (text, view) = shared::verify_absence(&file, &bytes, &genesis).map_err(reject)?;
             return print_proved(text, &view, &bytes, args, console);
         }
         if RowProof::has_magic(&bytes) {

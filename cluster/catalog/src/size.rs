@@ -57,6 +57,10 @@ pub(crate) fn total_size(
         environment.find_system_rows(&format!("pg_{kind}"), usize::from(is_name), object)?;
     match found.first() {
         Some(row) if row[1] == text("pg_global") => return Ok(Datum::Int8(0)),
+        // A session can measure only its own database.
+        Some(row) if kind == "database" && row[1] != text(environment.session.database_name()) => {
+            return Ok(Datum::Null);
+        }
         Some(_) => {}
         None if is_name => {
             let state = match kind {

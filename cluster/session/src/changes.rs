@@ -13,8 +13,8 @@ use pyralog_primitives::state::RowRange;
 use pyralog_primitives::{Address, Height, LeafIndex, TimestampMs};
 use pyralog_records::{ColumnValues, Operation, Schema};
 use pyralog_sql::catalog::{Name, ObjectId, Privileges, RowKey, SystemRows, Table};
-use pyralog_sql::shared::{DatabaseReader as _, read_schema, table_of};
 use pyralog_sql::{Environment, Required, Route, SqlType, SystemRelation, VirtualRelation};
+use pyralog_tables::{DatabaseReader as _, read_schema, table_of};
 use pyralog_types::storage::{History as _, RetainedVersions};
 use pyralog_types::{Array, Datum, SqlError, SqlState, Text, Timestamp, decode_cell};
 
@@ -249,7 +249,7 @@ pub(crate) fn read_blocks(
             let change = Change {
                 operation,
                 table,
-                schema: Some(&read_schema(&rows.state, &row)?),
+                schema: Some(&read_schema(&rows.state, row.schema)?),
                 values: &row.values,
                 time: new.is_some().then_some(row.time),
                 signer: new.is_some().then_some(row.signer),
@@ -297,7 +297,7 @@ fn selected_tables<'s>(
             Route::Direct,
         )?;
         // The record of a deletion would not say which row it deletes.
-        if table.key == RowKey::Hidden && !catalog.is_shared {
+        if table.key == RowKey::Hidden && !catalog.is_shared() {
             let name = &table.name;
             let message = format!("table \"{name}\" is not stored by a primary key");
             let hint = "Create a table with its primary key, and then copy the rows into it.";

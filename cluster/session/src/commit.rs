@@ -162,7 +162,7 @@ impl ClientSession {
     /// Checks deferred constraints. Returns whether the transaction has changes that others can see.
     async fn check_changes(&mut self) -> Result<bool, SqlError> {
         self.drop_on_commit()?;
-        let has_restarts = !self.numbers.uncommitted().is_empty();
+        let has_restarts = !self.numbers.uncommitted().is_empty() || !self.numbers.drawn.is_empty();
         let writes = &self.begin().writes;
         if writes.is_empty() && !writes.has_deferred_checks() {
             return Ok(has_restarts);

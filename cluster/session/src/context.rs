@@ -34,6 +34,7 @@ use crate::notifications::ChannelCommand;
 use crate::sequences::{SequenceOptions, next_state};
 use crate::settings::{RESTRICTED, SessionSettings};
 use crate::shared;
+use crate::shared::DrawnNumbers;
 
 /// Pause in which another thread takes over the other tasks of this one. Too low: it is late, and they
 /// wait. Too high: long statements take longer.
@@ -86,6 +87,8 @@ pub(crate) struct SequenceValues {
     temporary: BTreeMap<ObjectId, SequenceState>,
     /// Sequences that the transaction has restarted, in this order. The last entry of each is in use.
     pub(crate) restarted: Vec<(ObjectId, SequenceState)>,
+    /// Numbers that the transaction takes from sequences of a shared database.
+    pub(crate) drawn: BTreeMap<ObjectId, DrawnNumbers>,
     /// Latest catalogue when the transaction last locked a sequence.
     locked_catalog: Option<Arc<Catalog>>,
 }
@@ -118,6 +121,7 @@ impl SequenceValues {
         let restarted = self.restarted.drain(..);
         self.temporary
             .extend(restarted.filter(|(id, _)| is_committed && id.is_temporary()));
+        self.drawn.clear();
         self.locked_catalog = None;
     }
 }
@@ -204,6 +208,8 @@ impl Context<'_> {
             *state = new;
         } else if id.is_temporary() {
             numbers.temporary.insert(id, new);
+        } else if self.catalog.is_shared() {
+            numbers.restarted.push((id, new));
         } else {
             self.call_leader(Operation::SetSequence(id, new))?;
         }
@@ -260,7 +266,7 @@ impl Context<'_> {
 
     /// Waits for a number of seconds, or until the statement is canceled: `pg_sleep`.
     fn sleep(&self, arguments: &[Datum]) -> Result<Datum, SqlError> {
-        if self.catalog.is_shared {
+        if self.catalog.is_shared() {
             return Err(SqlError::unsupported("pg_sleep in a shared database"));
         }
         if let [Datum::Float8(seconds)] = arguments
@@ -401,7 +407,7 @@ impl pyralog_sql::Session for Context<'_> {
             .database
             .partition_snapshot()
             .ok()
-            .filter(|_| !self.catalog.is_shared);
+            .filter(|_| !self.catalog.is_shared());
         rows.map_or(0, |rows| rows.estimate_file_bytes(prefix))
     }
 
@@ -448,6 +454,10 @@ impl pyralog_sql::Session for Context<'_> {
         self.client.database.next_row_number()
     }
 
+    fn database_names(&self) -> Result<Vec<String>, SqlError> {
+        self.client.database.database_names()
+    }
+
     fn reserve_object_ids(&self, least: ObjectId) -> Result<ObjectId, SqlError> {
         match self.call_leader(Operation::ReserveObjectIds(least))? {
             Output::ObjectId(first) => Ok(first),
@@ -462,15 +472,20 @@ impl pyralog_sql::Session for Context<'_> {
         self.lock_sequence(id)?;
         let rules = self.sequence_options(id)?;
         let local = self.numbers.borrow_mut().local_state(id).copied();
-        let value = if local.is_some() || id.is_temporary() {
+        let taken = match self.client.database.kind().as_shared() {
+            _ if local.is_some() || id.is_temporary() => None,
+            Some(shared) => self.next_shared_value(self.sequence(id)?, shared)?,
+            None => match self.call_leader(Operation::NextValue(rules.clone()))? {
+                Output::Value(value) => Some(value),
+                _ => return Err(unexpected_response()),
+            },
+        };
+        let value = if let Some(value) = taken {
+            value
+        } else {
             let next = next_state(&rules, local)?;
             self.store_sequence(id, next)?;
             next.last_value
-        } else {
-            match self.call_leader(Operation::NextValue(rules))? {
-                Output::Value(value) => value,
-                _ => return Err(unexpected_response()),
-            }
         };
         self.record_value(id, value, true);
         Ok(value)
@@ -500,6 +515,8 @@ impl pyralog_sql::Session for Context<'_> {
         let local = self.numbers.borrow_mut().local_state(sequence).copied();
         let state = if local.is_some() || sequence.is_temporary() {
             local
+        } else if self.catalog.is_shared() {
+            return self.shared_counter(sequence);
         } else {
             match self.call_leader(Operation::GetSequence(sequence))? {
                 Output::Sequence(state) => state,
@@ -669,13 +686,13 @@ impl SystemCatalog for Context<'_> {
                 commands.push(command);
                 return Ok(void());
             }
-            "scarab_id" if self.catalog.is_shared => {
+            "scarab_id" if self.catalog.is_shared() => {
                 let hint = "Its ids are unique within one cluster only. Use gen_random_uuid().";
                 return Err(SqlError::unsupported("scarab_id in a shared database").with_hint(hint));
             }
             "scarab_id" => return self.client.database.next_row_number().map(Datum::Int8),
             "anchor" | "archive_history" | "backup" | "tree_head" | "prove"
-                if self.catalog.is_shared =>
+                if self.catalog.is_shared() =>
             {
                 let hint = "Its rows are part of the chain. prove_row proves them.";
                 return Err(
@@ -685,6 +702,8 @@ impl SystemCatalog for Context<'_> {
             }
             "pg_sleep" => return self.sleep(arguments),
             "prove_row" => return self.prove_row(arguments),
+            "prove_absent" => return self.prove_absent(arguments),
+            "approve_vote" => return self.approve_vote(arguments),
             "publish_key" => return self.publish_key(),
             "anchor" => return self.anchor(),
             "archive_history" => return self.archive_history(arguments),

@@ -70,7 +70,7 @@ impl ClientSession {
         let is_first = self.transaction.is_none();
         let is_definition = matches!(bound.statement.kind(), StatementKind::Definition);
         let is_write = is_definition || matches!(bound.statement.kind(), StatementKind::Write);
-        if is_first && is_last && is_write && bound.catalog.is_shared {
+        if is_first && is_last && is_write && bound.catalog.is_shared() {
             return Box::pin(self.execute_and_commit(statement, parameters)).await;
         }
         let definition = (is_first && is_definition).then(|| statement.clone());

@@ -131,7 +131,7 @@ impl ClientSession {
                 explicit_locks(name, mode, environment)
             })?;
             if locks == held {
-                if catalog.is_shared {
+                if catalog.is_shared() {
                     held.retain(|lock: &TableLock| catalog.table(lock.relation).is_some());
                     self.begin().locked.reads.add_tables(&held, version);
                 }
@@ -192,7 +192,7 @@ impl Context<'_> {
         let latest = self.client.database.snapshot()?;
         let mut outcome = RowLockOutcome::Deleted;
         latest.rows.get_row(request.key, &mut |row| {
-            if self.catalog.is_shared {
+            if self.catalog.is_shared() {
                 locked.borrow_mut().reads.add_row(request.key, row.version);
             }
             outcome = if row.version == request.version {

@@ -14,6 +14,7 @@
 mod commit;
 mod functions;
 mod rows;
+mod sequences;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -27,13 +28,16 @@ use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::{StateValue, WriteSet};
 use pyralog_primitives::{Address, Compute, GenesisHash, Height, SecretKey};
 use pyralog_sql::catalog::{Catalog, ObjectId, Role, RoleAttribute};
-use pyralog_sql::shared::{CatalogCache, Outcome, ReaderSecret, acting_role, load_shared_catalog};
+use pyralog_sql::shared::load_shared_catalog;
+use pyralog_tables::{CatalogCache, Outcome, ReaderSecret};
 use pyralog_types::SqlError;
 use pyralog_types::storage::StorageError;
 
 pub(crate) use self::commit::{COMMAND_SETTING, LockedReads};
 pub(crate) use self::functions::{MEMBERS, members_relation};
 pub(crate) use self::rows::{CURSOR_BITS, SharedRows, StateRows};
+pub(crate) use self::sequences::DrawnNumbers;
+use self::sequences::Ranges;
 use crate::changes::{Page, read_blocks};
 use crate::commit::Committed;
 use crate::database::{Database, Snapshot, WeakDatabase, read_error};
@@ -44,6 +48,9 @@ use crate::session::ClientSession;
 /// Setting with the account as which a session acts; empty if it has none. A client sets it when it connects,
 /// to sign with a key that the node does not have.
 const ACCOUNT_SETTING: &str = "pyralog.account";
+
+/// Maximum number of shared databases in `pg_database`. Too low: some are missing. Too high: reading it takes long.
+const LISTED_COUNT_MAX: usize = 10_000;
 
 /// Bits of the worker id in an id.
 const WORKER_ID_MASK: u64 = 0x3ff << 13;
@@ -87,6 +94,9 @@ pub trait ChainView: Send + Sync {
     /// Returns the height of the last block.
     fn head(&self) -> Height;
 
+    /// Returns the names of the first databases.
+    fn database_names(&self, count_max: usize) -> Result<Vec<DatabaseName>, StorageError>;
+
     /// Returns the lowest height whose state is retained.
     fn oldest(&self) -> Height;
 
@@ -120,6 +130,7 @@ pub(crate) struct SharedDatabases {
     pub(crate) chain: Arc<dyn SharedChain>,
     /// Databases that have sessions.
     open: Mutex<BTreeMap<DatabaseName, WeakDatabase>>,
+    ranges: Arc<Ranges>,
 }
 
 /// Database whose commits the chain orders.
@@ -133,6 +144,7 @@ pub(crate) struct Shared {
     catalogs: Mutex<CatalogCache>,
     /// Locks of the sessions of this node.
     locks: LeaderService,
+    ranges: Arc<Ranges>,
 }
 
 impl SharedDatabases {
@@ -140,6 +152,7 @@ impl SharedDatabases {
         Self {
             chain,
             open: Mutex::default(),
+            ranges: Arc::default(),
         }
     }
 
@@ -179,11 +192,36 @@ impl SharedDatabases {
             }),
             name: name.clone(),
             catalogs: Mutex::default(),
+            ranges: Arc::clone(&self.ranges),
             locks: LeaderService::new(&local.partition_snapshot().map_err(read_error)?)?,
         })?;
         open.retain(|_, database| database.is_open());
         open.insert(name, database.downgrade());
         Ok(Some(database))
+    }
+}
+
+impl Database {
+    /// Returns the names of the local database and of all shared ones.
+    pub(crate) fn database_names(&self) -> Result<Vec<String>, SqlError> {
+        let local = self.kind().as_shared().map_or(self, |shared| &shared.local);
+        let mut names = vec![local.origin().database.to_string()];
+        if let Some(shared) = local.shared_databases() {
+            let shared = shared.chain.view()?.database_names(LISTED_COUNT_MAX)?;
+            names.extend(
+                shared
+                    .iter()
+                    .map(ToString::to_string)
+                    .filter(|name| **name != *local.origin().database),
+            );
+        }
+        Ok(names)
+    }
+}
+
+impl Snapshot {
+    fn shared_rows(&self) -> &SharedRows {
+        self.rows.shared().expect("the database is shared")
     }
 }
 
@@ -285,16 +323,17 @@ pub(crate) fn connect(
     };
     let text = account.as_ref().map(Address::to_string).unwrap_or_default();
     login.settings.extend([(ACCOUNT_SETTING.to_owned(), text)]);
-    let catalog = database.snapshot()?.catalog;
+    let snapshot = database.snapshot()?;
+    let catalog = &snapshot.catalog;
     let role = match account {
-        Some(account) => acting_role(&catalog, account),
+        Some(account) => snapshot.shared_rows().compiled().acting_role(account),
         None => Err(commit::no_key()),
     };
     let id = role.as_ref().map_or(ObjectId::READ_ALL_DATA, |role| *role);
     let found = catalog
         .role(id)
         .expect("the role is predefined, or was just found");
-    let mut session = ClientSession::new(database.clone(), &login, found, &catalog, interrupt)?;
+    let mut session = ClientSession::new(database.clone(), &login, found, catalog, interrupt)?;
     session.client.account = account;
     if let Err(error) = role {
         let message = format!("the session is read-only: {}", error.message());

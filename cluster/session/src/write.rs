@@ -165,8 +165,8 @@ impl ClientSession {
             };
             let transaction = self.begin();
             if let Freshness::Current = freshness {
-                // The chain repeats a definition on the latest rows.
-                if snapshot.catalog.is_shared
+                // Validators check a definition against the latest rows.
+                if snapshot.catalog.is_shared()
                     && transaction.writes.definition_count() == definition_count
                 {
                     transaction.locked.reads.add_rows(&locks);

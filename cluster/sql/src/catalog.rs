@@ -22,7 +22,6 @@
 
 mod access;
 mod keys;
-mod name;
 mod relation;
 mod role;
 mod search_path;
@@ -34,12 +33,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pyralog_primitives::LeafCount;
+use pyralog_tables::CompiledCatalog;
 use pyralog_types::PoolShare;
-pub use pyralog_types::{Name, NameError, ObjectName};
+pub use pyralog_types::{Name, NameError, ObjectId, ObjectName};
 
 pub use self::access::{Access, Grant, ObjectClass, Privileges, Rights};
 pub use self::keys::{index_entry_key, index_prefix, row_key, row_prefix};
-pub use self::name::ObjectId;
 pub use self::relation::{Relation, Sequence, SqlSchema, UserType, View};
 pub use self::role::{Membership, PasswordVerifier, Role, RoleAttribute, RoleAttributes};
 pub(crate) use self::search_path::SYSTEM_SCHEMAS;
@@ -58,8 +57,8 @@ pub struct Catalog {
     /// Length of the record log after the last change, as in
     /// [`Command::catalog_version`](pyralog_types::command::Command::catalog_version).
     pub version: LeafCount,
-    /// Whether a chain orders the changes of the database.
-    pub is_shared: bool,
+    /// Form that validators use, if a chain orders the changes of the database.
+    pub compiled: Option<Arc<CompiledCatalog>>,
     next_id: ObjectId,
     schemas: BTreeMap<ObjectId, SqlSchema>,
     relations: BTreeMap<ObjectId, Relation>,
@@ -107,7 +106,7 @@ impl Catalog {
         };
         Self {
             version: LeafCount::new(0),
-            is_shared: false,
+            compiled: None,
             next_id: ObjectId::FIRST_USER,
             readers: BTreeMap::new(),
             schemas: BTreeMap::from([(public.id, public)]),
@@ -123,6 +122,11 @@ impl Catalog {
             cache: SystemCache::default(),
             memory: None,
         }
+    }
+
+    /// Reports whether a chain orders the changes of the database.
+    pub const fn is_shared(&self) -> bool {
+        self.compiled.is_some()
     }
 
     /// Estimates the size of a clone.

@@ -51,7 +51,6 @@ use self::create::check_schema_name;
 pub use self::describe::{expression_columns, index_column_names, view_relations};
 pub(crate) use self::encoding::{PastColumn, PastTable};
 pub(crate) use self::maintenance::maintain;
-pub(crate) use self::rows::schema_key;
 pub use self::rows::{add_temporary, load_catalog};
 pub use self::text::typed_default;
 use crate::catalog::{Catalog, ColumnPosition, ConstraintKind, ObjectName, Privileges, Relation};

@@ -103,7 +103,12 @@ pub fn deparse_view(
             Ok(printer.into_text())
         })
     });
-    deparsed.unwrap_or_else(|_| format!(" {}", view.query)) + ";"
+    // In a shared database, the text may be anything. A dump must not run it as statements.
+    let as_stored = |_| match parse_query(&view.query) {
+        Ok(query) => format!(" {query}"),
+        Err(_) => " SELECT 'the query of this view is invalid'::text::integer".to_owned(),
+    };
+    deparsed.unwrap_or_else(as_stored) + ";"
 }
 
 fn analyze_view(

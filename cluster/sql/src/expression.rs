@@ -30,6 +30,7 @@ mod visit;
 use std::sync::Arc;
 
 use pyralog_types::Datum;
+pub use pyralog_types::scalar::Comparison;
 
 pub use self::evaluate::Evaluator;
 pub use self::system::{
@@ -106,23 +107,6 @@ pub struct TypedExpression {
     pub modifier: TypeModifier,
 }
 
-/// Comparison operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
-    /// `=`
-    Equal,
-    /// `<>`
-    NotEqual,
-    /// `<`
-    Less,
-    /// `<=`
-    LessOrEqual,
-    /// `>`
-    Greater,
-    /// `>=`
-    GreaterOrEqual,
-}
-
 /// Call of a function.
 #[derive(Clone, Debug)]
 pub struct Call {
@@ -184,61 +168,6 @@ pub(crate) enum SubqueryKind {
         operators: Vec<Operator>,
         is_all: bool,
     },
-}
-
-impl Comparison {
-    /// Returns the operator for exchanged operands.
-    pub(crate) fn reversed(self) -> Self {
-        match self {
-            Self::Less => Self::Greater,
-            Self::LessOrEqual => Self::GreaterOrEqual,
-            Self::Greater => Self::Less,
-            Self::GreaterOrEqual => Self::LessOrEqual,
-            other => other,
-        }
-    }
-
-    /// Returns the operator that is true when this one is false.
-    pub(crate) fn negated(self) -> Self {
-        match self {
-            Self::Equal => Self::NotEqual,
-            Self::NotEqual => Self::Equal,
-            Self::Less => Self::GreaterOrEqual,
-            Self::LessOrEqual => Self::Greater,
-            Self::Greater => Self::LessOrEqual,
-            Self::GreaterOrEqual => Self::Less,
-        }
-    }
-
-    /// Returns the result for an order of the operands.
-    pub(crate) fn holds(self, ordering: std::cmp::Ordering) -> bool {
-        match self {
-            Self::Equal => ordering.is_eq(),
-            Self::NotEqual => ordering.is_ne(),
-            Self::Less => ordering.is_lt(),
-            Self::LessOrEqual => ordering.is_le(),
-            Self::Greater => ordering.is_gt(),
-            Self::GreaterOrEqual => ordering.is_ge(),
-        }
-    }
-
-    /// Reports whether the operator needs an order, and not only equality.
-    pub(crate) fn is_ordering(self) -> bool {
-        !matches!(self, Self::Equal | Self::NotEqual)
-    }
-
-    /// Finds the comparison with a symbol.
-    pub(crate) fn find(symbol: &str) -> Option<Self> {
-        Some(match symbol {
-            "=" => Self::Equal,
-            "<>" => Self::NotEqual,
-            "<" => Self::Less,
-            "<=" => Self::LessOrEqual,
-            ">" => Self::Greater,
-            ">=" => Self::GreaterOrEqual,
-            _ => return None,
-        })
-    }
 }
 
 impl Expression {

@@ -31,13 +31,15 @@ pub const SECRET_RELATIONS: [&str; 12] = [
 const SECRET_TABLE_COUNT: usize = 5;
 
 /// Functions that act on the server or the session, or read any table, with the privileges of their caller.
-const ADMINISTRATIVE_FUNCTIONS: [&str; 9] = [
+const ADMINISTRATIVE_FUNCTIONS: [&str; 11] = [
     "anchor",
+    "approve_vote",
     "archive_history",
     "backup",
     "pg_cancel_backend",
     "pg_terminate_backend",
     "prove",
+    "prove_absent",
     "prove_row",
     "publish_key",
     "set_config",

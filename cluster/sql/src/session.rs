@@ -75,6 +75,11 @@ pub trait Session {
         "postgres"
     }
 
+    /// Returns the names of the databases that the server has.
+    fn database_names(&self) -> Result<Vec<String>, SqlError> {
+        Ok(Vec::new())
+    }
+
     /// Returns a setting as text.
     fn setting(&self, name: &str) -> Result<String, SqlError> {
         Err(unknown_setting(name))

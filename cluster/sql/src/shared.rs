@@ -1,45 +1,47 @@
-//! Shared databases: the chain orders their transactions, and their rows are part of its state.
+//! Shared databases, on the side of senders and readers. [`pyralog_tables`] has the rules of validators.
 //!
 //! ```text
-//! session    WriteSet ─ build_commit ─▶ SharedCommand ─ signed transaction ─▶ block
-//! each node  SharedCommand ─ execute ─▶ changes of the state
-//! reader     state ─ SharedStorage ─▶ rows for statements
+//! sender   definition ─ compile ─▶ changes of objects ─┐
+//!          WriteSet ─────────────▶ changes of rows ────┴ build_commit ─▶ SharedCommand
+//! reader   CompiledCatalog ─ load ─▶ Catalog;  state ─ SharedStorage ─▶ rows
+//! people   SharedCommand ─ print_steps ─▶ SQL
 //! ```
 //!
-//! A command has the new values of rows, and the text of definitions. Every node repeats the definitions,
-//! checks the rows against types, constraints and privileges, and derives the index entries.
+//! The engine runs a definition as in a local database, and compiles the difference that it has made.
 //!
-//! Invariants:
-//! - the result and the cost of [`execute()`] follow from its context, the command and the state. In
-//!   particular, they do not depend on the [`CatalogCache`];
-//! - all rows satisfy the validated constraints of their tables, whatever commands were sent;
-//! - no command contains the plaintext of a private column.
+//! Invariant: each expression that a reader binds or a person reads was printed from the compiled form. Only the query
+//! of a view is a text of its sender.
 //!
-//! Failure model: the sender of a command may be malicious. A command that fails changes nothing.
-//!
-//! `docs/src/spec/shared.md` specifies the formats and rules.
+//! Failure model: nothing here is part of consensus. After a defect, validators refuse the command, or it prints as
+//! what it does.
 
 mod build;
-mod command;
-mod execute;
-mod members;
+mod compile;
+mod load;
 mod memory;
-mod meter;
-mod private;
-mod proof;
-mod schema;
-mod state;
+mod print;
+mod storage;
+
+use pyralog_tables::unsupported;
+use pyralog_types::SqlError;
 
 pub use self::build::{build_commit, build_create};
-pub use self::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
-pub use self::execute::{
-    CHANGE_BYTES_MAX, CHANGE_COUNT_MAX, CatalogCache, CommandContext, Effects, Outcome, execute,
-};
-pub use self::members::{MemberInfo, OWNERS, acting_role, list_members};
+pub(crate) use self::compile::define;
+pub use self::compile::{compile_expression, compile_sequence};
+pub use self::load::load_shared_catalog;
 pub use self::memory::MemoryDatabase;
-pub use self::private::{Disclosure, EncryptedValue, ReaderKey, ReaderSecret};
-pub use self::proof::{ProvedCell, SharedProofError, SharedRow, SharedRowProof};
-pub(crate) use self::schema::{check_stored_function, define, parse_stored_literal};
-pub use self::state::{
-    DatabaseReader, Metadata, RowState, SharedStorage, load_shared_catalog, read_schema, table_of,
-};
+pub use self::print::{print_expression, print_steps};
+pub use self::storage::SharedStorage;
+use crate::expression::signature::{Function, Volatility};
+
+/// Checks a function in a view. Other members call it with their own rights and keys.
+pub(crate) fn check_view_function(function: &Function) -> Result<(), SqlError> {
+    let is_allowed = match function.name {
+        "random" | "gen_random_uuid" | "clock_timestamp" => true,
+        "current_setting" => false,
+        _ => function.volatility != Volatility::Volatile,
+    };
+    is_allowed
+        .then_some(())
+        .ok_or_else(|| unsupported(format!("{}() in a view", function.name)))
+}

@@ -27,7 +27,6 @@
 //! [`crate::lock`] lists the other locks.
 
 use std::fmt;
-use std::sync::Arc;
 
 use pyralog_parser::ast::{
     CopySource, Definition, Maintenance, Node, SessionCommand, Syntax, Truncate,
@@ -64,7 +63,7 @@ enum StatementPlan {
     Write(BoundWrite),
     Truncate(Truncate),
     /// Definition with a bound for its depth, and its text.
-    Definition(Box<Definition>, usize, Option<Arc<str>>),
+    Definition(Box<Definition>, usize),
     CopyIn(Box<SessionCommand>, BoundCopy),
     /// Command of the session, with the query that it names.
     Session(Box<SessionCommand>, Option<Prepared>),
@@ -162,7 +161,7 @@ fn prepare(
                     ),
                 });
             }
-            StatementPlan::Definition(definition.clone(), syntax.depth, syntax.text.clone())
+            StatementPlan::Definition(definition.clone(), syntax.depth)
         }
     };
     let table_locks = match &plan {
@@ -303,12 +302,12 @@ fn execute_plan(
         }
         StatementPlan::Write(write) => write.run(parameters, limits, environment, writes),
         StatementPlan::Truncate(tables) => truncate(tables, limits, environment, writes),
-        StatementPlan::Definition(definition, depth, text) => {
+        StatementPlan::Definition(definition, depth) => {
             let run = |writes: &mut WriteSet| {
                 with_depth(*depth, || define(definition, limits, environment, writes))
             };
-            if environment.catalog.is_shared {
-                crate::shared::define(text.as_ref(), environment, writes, run)
+            if let Some(compiled) = &environment.catalog.compiled {
+                crate::shared::define(compiled, environment, writes, run)
             } else {
                 run(writes)
             }

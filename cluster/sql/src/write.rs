@@ -13,7 +13,6 @@
 //! [`WriteSet::locks`], so that transactions wait for each other instead of failing. The conditions
 //! of the command decide at the commit, also if locks were lost.
 
-mod apply;
 mod bind;
 mod check;
 mod deferred;
@@ -44,6 +43,6 @@ pub(crate) use self::{
     run::{BoundCopy, bind_copy},
     schema::table_schema,
     truncate::truncate,
-    write_set::{ChangedRow, OnCommit, Segment},
+    write_set::{ChangedRow, OnCommit},
     writer::Writer,
 };

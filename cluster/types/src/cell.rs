@@ -34,6 +34,8 @@ pub struct CellError {
 }
 
 impl CellError {
+    /// A number exceeds the limit of [`decode_cell_within`].
+    pub const LONG_NUMBER: Self = Self::new("a number is too long");
     const LENGTH: Self = Self::new("the length is wrong");
 
     const fn new(rule: &'static str) -> Self {
@@ -78,6 +80,15 @@ pub fn encode_cell(datum: &Datum, out: &mut Vec<u8>) {
 
 /// Decodes the cell of a value of the type.
 pub fn decode_cell(column_type: &ColumnType, cell: &[u8]) -> Result<Datum, CellError> {
+    decode_cell_within(column_type, cell, usize::MAX)
+}
+
+/// Like [`decode_cell`], but refuses longer numbers, which take quadratic time.
+pub fn decode_cell_within(
+    column_type: &ColumnType,
+    cell: &[u8],
+    digit_count_max: usize,
+) -> Result<Datum, CellError> {
     Ok(match column_type {
         ColumnType::Bool => match cell {
             [0] => Datum::Bool(false),
@@ -99,7 +110,7 @@ pub fn decode_cell(column_type: &ColumnType, cell: &[u8]) -> Result<Datum, CellE
             check_nan(float8_bits(number) == bits)?;
             Datum::Float8(number)
         }
-        ColumnType::Numeric(_) => Datum::Numeric(numeric::decode(cell)?),
+        ColumnType::Numeric(_) => Datum::Numeric(numeric::decode(cell, digit_count_max)?),
         ColumnType::Text | ColumnType::Varchar(_) => Datum::Text(decode_text(cell)?),
         ColumnType::Char(_) => Datum::Char(decode_text(cell)?),
         ColumnType::Bytea => Datum::Bytea(cell.into()),
@@ -129,8 +140,10 @@ pub fn decode_cell(column_type: &ColumnType, cell: &[u8]) -> Result<Datum, CellE
             let label = label.and_then(|label| enum_type.find(label));
             Datum::Enum(label.cloned().ok_or(CellError::new("no such enum label"))?)
         }
-        ColumnType::Jsonb => Datum::Jsonb(Arc::new(jsonb::decode(cell)?)),
-        ColumnType::Array(element) => Datum::Array(Arc::new(array::decode(element, cell)?)),
+        ColumnType::Jsonb => Datum::Jsonb(Arc::new(jsonb::decode(cell, digit_count_max)?)),
+        ColumnType::Array(element) => {
+            Datum::Array(Arc::new(array::decode(element, cell, digit_count_max)?))
+        }
     })
 }
 

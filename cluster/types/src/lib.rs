@@ -40,6 +40,7 @@ mod column_type;
 pub mod command;
 mod datetime;
 mod datum;
+mod definition;
 mod enumeration;
 mod error;
 mod float;
@@ -51,6 +52,9 @@ mod memory;
 mod modifier;
 mod name;
 mod numeric;
+mod object_id;
+pub mod regex;
+pub mod scalar;
 pub mod size;
 mod sql_error;
 pub mod storage;
@@ -58,13 +62,14 @@ mod uuid;
 
 pub use array::{Array, ArrayError, Dimension};
 pub use bytea::parse_bytea;
-pub use cell::{CellError, decode_cell, encode_cell};
+pub use cell::{CellError, decode_cell, decode_cell_within, encode_cell};
 pub use character::{NulCharacter, Text, without_padding};
 pub use column_type::{ColumnType, ElementType};
 pub use datetime::{
     CivilTime, Date, Interval, Part, PartError, Time, TimeZone, Timestamp, ZoneOffset, offset_text,
 };
 pub use datum::Datum;
+pub use definition::{Deferral, ReferentialAction, SchemaChanges};
 pub use enumeration::{EnumError, EnumLabel, EnumType};
 pub use error::{Excerpt, InputError, SqlState};
 pub use float::parse_float4;
@@ -83,5 +88,6 @@ pub use numeric::{
     DivisionError, NUMERIC_INTEGER_DIGITS_MAX, NUMERIC_SCALE_MAX, Numeric, NumericOverflow,
     Variance,
 };
+pub use object_id::ObjectId;
 pub use sql_error::{ErrorObject, ErrorPlace, SqlError, StatementPart};
 pub use uuid::Uuid;

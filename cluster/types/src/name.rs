@@ -1,7 +1,9 @@
 //! Names of objects.
 
-use std::fmt;
 use std::ops::Deref;
+use std::{fmt, io};
+
+use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::character::Text;
 
@@ -54,6 +56,19 @@ impl Name {
     /// Returns the name as a value.
     pub fn as_text(&self) -> &Text {
         &self.0
+    }
+}
+
+impl BorshSerialize for Name {
+    fn serialize<W: io::Write>(&self, writer: &mut W) -> io::Result<()> {
+        str::serialize(self, writer)
+    }
+}
+
+impl BorshDeserialize for Name {
+    fn deserialize_reader<R: io::Read>(reader: &mut R) -> io::Result<Self> {
+        Self::new(&String::deserialize_reader(reader)?)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 }
 

@@ -9,7 +9,8 @@ use pyralog_keys::{AccountIndex, development_key};
 use pyralog_primitives::action::{Action, Key, Name, SqlCommand};
 use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{Address, Compute, TimestampMs};
-use pyralog_sql::shared::{Definition, MemoryDatabase, Metadata, SchemaChanges, SharedCommand};
+use pyralog_sql::shared::MemoryDatabase;
+use pyralog_tables::{Metadata, SharedCommand};
 use pyralog_types::SqlError;
 
 use super::accounts::{Accounts, sign_with_compute};
@@ -50,19 +51,9 @@ impl InsertTable {
         let (client, context) = (&targets[0].client, funding::signing_context(targets).await?);
         let name =
             Name::new(format!("load-{}", context.valid_until)).expect("it has the form of a name");
-        let users = members
-            .addresses()
-            .into_iter()
-            .map(|member| format!("CREATE USER {member}"));
-        let command = SharedCommand::Create {
-            schema_changes: SchemaChanges::ByOwner,
-            definitions: users
-                .chain(TABLE.map(str::to_owned))
-                .map(Definition::new)
-                .collect(),
-        };
         let owner = development_key(AccountIndex::new(0).expect("it is the first"));
         let sender = owner.public_key().address();
+        let command = MemoryDatabase::build_create(sender, &members.addresses(), &TABLE.join(";"))?;
         let mut empty = MemoryDatabase::new(name.clone(), BTreeMap::new())?;
         empty
             .apply(

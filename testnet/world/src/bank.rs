@@ -10,7 +10,7 @@ use pyralog_primitives::action::{Action, Name, SqlCommand};
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Address, TransactionId};
 use pyralog_seeds::Rng;
-use pyralog_sql::shared::{Definition, MemoryDatabase, SchemaChanges, SharedCommand};
+use pyralog_sql::shared::MemoryDatabase;
 
 use crate::genesis::{key, sign};
 use crate::store::Store;
@@ -69,16 +69,9 @@ impl Bank {
         }
         let is_first = client == CLIENTS.start && sent.is_empty();
         let command = if is_first {
-            let users = CLIENTS
-                .skip(1)
-                .map(|client| format!("CREATE USER {}", address(client)));
-            SharedCommand::Create {
-                schema_changes: SchemaChanges::ByOwner,
-                definitions: users
-                    .chain(SCHEMA.map(str::to_owned))
-                    .map(Definition::new)
-                    .collect(),
-            }
+            let members: Vec<_> = CLIENTS.map(address).collect();
+            MemoryDatabase::build_create(address(client), &members, &SCHEMA.join(";"))
+                .expect("the schema is valid")
         } else {
             let statements = draw_statements(self.entries.len(), rng);
             copy(store).run(address(client), &statements).ok()?.0

@@ -13,7 +13,8 @@ use pyralog_primitives::state::StateKey;
 use pyralog_primitives::{
     Address, Amount, BasisPoints, Compute, Hash, Height, ParameterValue, RulesVersion, VotingPower,
 };
-use pyralog_sql::shared::{Definition, MemoryDatabase, SchemaChanges, SharedCommand};
+use pyralog_sql::shared::MemoryDatabase;
+use pyralog_tables::SharedCommand;
 
 use super::actions::{
     TOKEN, account, consensus_key, create, delegate, double_vote, propose, redelegate,
@@ -151,16 +152,11 @@ fn consortium_changes_members_and_rows() {
         database: database.clone(),
         command: SqlCommand::new(command.encode()).unwrap(),
     };
-    let table = Definition::new(
-        "CREATE TABLE t (id int PRIMARY KEY, name text UNIQUE CHECK (name <> ''))".to_owned(),
-    );
+    let table = "CREATE TABLE t (id int PRIMARY KEY, name text UNIQUE CHECK (name <> ''))";
     run(
         network,
         0,
-        sql(SharedCommand::Create {
-            schema_changes: SchemaChanges::ByOwner,
-            definitions: [table].into_iter().collect(),
-        }),
+        sql(MemoryDatabase::build_create(account(0), &[], table).unwrap()),
     );
     for text in [
         "INSERT INTO t VALUES (1, 'a'), (2, 'b')",

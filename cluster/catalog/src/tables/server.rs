@@ -18,12 +18,6 @@ const DATABASE: u32 = ObjectId::SHOWN_DATABASE.get();
 
 pub(super) fn databases(environment: &Environment<'_>) -> Result<Vec<Row>, SqlError> {
     let defaults = [
-        ("oid", oid(DATABASE)),
-        ("datdba", owner(ObjectId::DATABASE, environment.catalog)),
-        (
-            "datacl",
-            access_list(ObjectId::DATABASE, environment.catalog),
-        ),
         ("encoding", Datum::Int4(UTF8)),
         ("datlocprovider", text("c")),
         ("datistemplate", Datum::Bool(false)),
@@ -35,10 +29,34 @@ pub(super) fn databases(environment: &Environment<'_>) -> Result<Vec<Row>, SqlEr
         ("datcollate", text("C")),
         ("datctype", text("C")),
     ];
-    let template = Template::new("pg_database", ["datname"], &defaults);
-    Ok(vec![
-        template.row([text(environment.session.database_name())]),
-    ])
+    let template = Template::new(
+        "pg_database",
+        ["oid", "datname", "datdba", "datacl"],
+        &defaults,
+    );
+    let (current, catalog) = (environment.session.database_name(), environment.catalog);
+    let mut rows = vec![template.row([
+        oid(DATABASE),
+        text(current),
+        owner(ObjectId::DATABASE, catalog),
+        access_list(ObjectId::DATABASE, catalog),
+    ])];
+    for (name, id) in environment
+        .session
+        .database_names()?
+        .iter()
+        .zip((0..DATABASE).rev())
+    {
+        if name != current {
+            rows.push(template.row([
+                oid(id),
+                text(name),
+                oid(ObjectId::SUPERUSER.get()),
+                Datum::Null,
+            ]));
+        }
+    }
+    Ok(rows)
 }
 
 pub(super) fn tablespaces(_: &Environment<'_>) -> Result<Vec<Row>, SqlError> {

@@ -1,6 +1,7 @@
 //! Commands that the session executes itself: transactions, settings, cursors, `COPY`.
 
 use borsh::{BorshDeserialize, BorshSerialize};
+pub use pyralog_types::SchemaChanges;
 use pyralog_types::{Name, ObjectName, SqlError, SqlState};
 
 use super::{DoBlock, LockWait, Syntax, TypeName};
@@ -241,13 +242,4 @@ pub enum TableLockMode {
     ShareRowExclusive,
     Exclusive,
     AccessExclusive,
-}
-
-/// Rule for changes of the schema, the members and the privileges.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
-pub enum SchemaChanges {
-    /// More than half of the owners must send the same change.
-    ByVote,
-    /// Changes need no vote, only the usual privileges.
-    ByOwner,
 }

@@ -12,7 +12,7 @@ pub struct Syntax {
     pub node: Node,
     /// Bound for the depth of the tree.
     pub depth: usize,
-    /// Text of a definition, unless it is a part of another statement. A shared database sends it to all nodes.
+    /// Text of a definition, unless it is a part of another statement.
     pub text: Option<Arc<str>>,
     /// Databases that qualify names. Each must be the current one.
     pub databases: Vec<Name>,

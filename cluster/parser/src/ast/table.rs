@@ -1,5 +1,7 @@
 //! `CREATE TABLE` and `CREATE INDEX`: columns, constraints and indexes.
 
+pub use pyralog_types::Deferral;
+pub use pyralog_types::ReferentialAction;
 use pyralog_types::{Name, ObjectName};
 
 use super::{ColumnTuning, Expr, RoleSpec, SequenceOptions, Tuning, TypeName};
@@ -128,34 +130,6 @@ pub struct IndexColumnSyntax {
     pub operator_class: Option<ObjectName>,
     pub is_descending: Option<bool>,
     pub has_nulls_first: Option<bool>,
-}
-
-/// Action on rows whose referenced row changes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReferentialAction {
-    /// The statement fails, unless another change repairs the reference.
-    #[default]
-    NoAction,
-    /// The statement fails.
-    Restrict,
-    /// The rows change or are deleted too.
-    Cascade,
-    /// The columns become NULL.
-    SetNull,
-    /// The columns get their defaults.
-    SetDefault,
-}
-
-/// Moment at which a constraint is checked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Deferral {
-    /// After each statement.
-    #[default]
-    NotDeferrable,
-    /// After each statement, unless the transaction defers it.
-    InitiallyImmediate,
-    /// At the commit.
-    InitiallyDeferred,
 }
 
 /// `ON COMMIT` action of a temporary table.

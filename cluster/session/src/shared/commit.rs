@@ -7,15 +7,16 @@ use pyralog_pgwire::Interrupt;
 use pyralog_pgwire::session::Execution;
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::text::encode_hex;
-use pyralog_primitives::{Address, Compute, Hash, LeafCount, LeafIndex, TransactionId};
+use pyralog_primitives::{Address, Compute, LeafCount, LeafIndex};
 use pyralog_sql::TableLockMode;
-use pyralog_sql::catalog::{Name, ObjectId};
+use pyralog_sql::catalog::{Name, ObjectId, Relation};
 use pyralog_sql::lock::TableLock;
-use pyralog_sql::shared::{
-    CatalogCache, CommandContext, Outcome, Read, SchemaChanges, SharedCommand, build_commit,
-    build_create, execute, table_of,
-};
+use pyralog_sql::shared::{build_commit, build_create};
 use pyralog_sql::write::{LockState, RowLock};
+use pyralog_tables::{
+    CatalogCache, CommandContext, Outcome, Read, SchemaChanges, SharedCommand, Step, execute,
+    table_of,
+};
 use pyralog_types::command::Condition;
 use pyralog_types::storage::Storage;
 use pyralog_types::{Datum, SqlError, SqlState};
@@ -33,7 +34,7 @@ pub(crate) const COMMAND_SETTING: &str = "pyralog.command";
 
 /// Attempts of a single statement that conflicts with other nodes. Too low: updates of a hot row fail. Too
 /// high: a statement that always loses pays for many transactions.
-const ATTEMPT_COUNT_MAX: usize = 32;
+pub(super) const ATTEMPT_COUNT_MAX: usize = 32;
 /// Compute beyond that of the dry run, besides an eighth of it. Too low: a command fails if rows have grown.
 /// Too high: blocks hold fewer commands.
 const COMPUTE_MARGIN: u64 = 10_000;
@@ -138,7 +139,6 @@ fn dry_run(
         genesis: chain.genesis(),
         database,
         sender,
-        transaction: TransactionId::new(Hash::ZERO),
         height: state.head().next().unwrap_or(state.head()),
         time: now().1,
         compute_max,
@@ -183,7 +183,7 @@ pub(super) async fn send(
             Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message)
                 .with_detail("Your vote is recorded. Nothing else has changed.")
                 .with_hint(
-                    "Other owners vote by running the same statements; pyralog_members shows them.",
+                    "Other owners read it in pyralog_members, and vote with approve_vote(vote_id).",
                 ))
         }
         Submitted::Failed => Err(serialization_failure("concurrent update")),
@@ -209,9 +209,11 @@ impl Shared {
 
 impl ClientSession {
     /// Returns the command with the changes of the transaction.
-    fn build_shared_command(&mut self) -> Result<SharedCommand, pyralog_pgwire::SqlError> {
-        let latest = self.client.database.snapshot()?;
-        let catalog = self.catalog(&latest);
+    fn build_shared_command(
+        &mut self,
+        latest: &Snapshot,
+    ) -> Result<SharedCommand, pyralog_pgwire::SqlError> {
+        let catalog = self.catalog(latest);
         let transaction = self.begin();
         let writes = Arc::clone(&transaction.writes);
         let mut reads: BTreeSet<Read> = transaction.locked.reads.0.keys().cloned().collect();
@@ -231,16 +233,30 @@ impl ClientSession {
         {
             return Err(serialization_failure("concurrent DDL").into());
         }
-        let state = &latest.rows.shared().expect("the database is shared").state;
-        let (version, reads) = (latest.catalog.version, reads.into_iter().collect());
-        self.with_environment(&catalog, &latest.rows, |environment, _| {
-            build_commit(&writes, version, reads, environment, state)
-        })
+        let (state, reads) = (&latest.shared_rows().state, reads.into_iter().collect());
+        let mut commit = self.with_environment(&catalog, &latest.rows, |environment, _| {
+            build_commit(&writes, &latest.catalog, reads, environment, state)
+        })?;
+        for (id, drawn) in &self.numbers.drawn {
+            if let Some(Relation::Sequence(sequence)) = catalog.relation(*id) {
+                commit.steps.push(drawn.to_step(sequence)?);
+            }
+        }
+        for (sequence, state) in self.numbers.uncommitted() {
+            if catalog.relation(sequence).is_some() {
+                commit.steps.push(Step::SetValue {
+                    sequence,
+                    value: state.last_value,
+                    is_called: state.is_called,
+                });
+            }
+        }
+        Ok(SharedCommand::Commit(commit))
     }
 
     /// Commits the changes of the transaction.
     pub(crate) async fn commit_shared(&mut self) -> Result<(), pyralog_pgwire::SqlError> {
-        let command = self.build_shared_command()?;
+        let command = self.build_shared_command(&self.client.database.snapshot()?)?;
         let client = &self.client;
         let shared = client
             .database
@@ -252,9 +268,10 @@ impl ClientSession {
             .await?)
     }
 
-    /// Returns the compute of the transaction so far, a space, and its command in hex.
+    /// Returns the compute of the transaction so far, and in hex its command and catalogue, separated by spaces.
     pub(crate) fn show_command(&mut self) -> Result<String, pyralog_pgwire::SqlError> {
-        let command = self.build_shared_command()?.encode();
+        let latest = self.client.database.snapshot()?;
+        let command = self.build_shared_command(&latest)?.encode();
         let shared = self
             .client
             .database
@@ -269,7 +286,12 @@ impl ClientSession {
             &command,
             &shared.catalogs,
         )?;
-        Ok(format!("{} {}", compute.get(), encode_hex(&command)))
+        Ok(format!(
+            "{} {} {}",
+            compute.get(),
+            encode_hex(&command),
+            encode_hex(&latest.shared_rows().compiled().encode())
+        ))
     }
 
     /// Executes the only statement of a transaction, and commits it. Repeats both after a conflict.

@@ -8,7 +8,10 @@ use pyralog_primitives::state::{RowRange, StateKey, VisitRow};
 use pyralog_primitives::write_set::StateValue;
 use pyralog_primitives::{Height, LeafCount, LeafIndex, TimestampMs};
 use pyralog_sql::catalog::Catalog;
-use pyralog_sql::shared::{DatabaseReader, Metadata, ReaderSecret, SharedStorage};
+use pyralog_sql::shared::SharedStorage;
+use pyralog_tables::{
+    Commit, CompiledCatalog, DatabaseReader, Metadata, Read, ReaderSecret, SharedCommand, Step,
+};
 use pyralog_types::storage::{
     Direction, History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
@@ -90,6 +93,23 @@ pub(crate) struct SharedRows {
 }
 
 impl SharedRows {
+    /// Returns a command with steps for this catalogue.
+    pub(super) fn commit(&self, reads: Vec<Read>, steps: Vec<Step>) -> SharedCommand {
+        SharedCommand::Commit(Commit {
+            catalog_version: self.catalog.version,
+            catalog_hash: self.compiled().hash(),
+            reads,
+            steps,
+        })
+    }
+
+    pub(super) fn compiled(&self) -> &CompiledCatalog {
+        self.catalog
+            .compiled
+            .as_ref()
+            .expect("the database is shared")
+    }
+
     pub(crate) fn storage(&self) -> SharedStorage<'_> {
         self.storage_of(&self.state)
     }

@@ -81,6 +81,15 @@ impl Blocks {
 }
 
 impl ChainView for Blocks {
+    fn database_names(&self, _: usize) -> Result<Vec<Name>, StorageError> {
+        Ok(self
+            .0
+            .first()
+            .map(|_| Name::from_static(SHARED))
+            .into_iter()
+            .collect())
+    }
+
     fn head(&self) -> Height {
         Height::new(self.0.len() as u64)
     }

@@ -111,8 +111,14 @@ async fn votes_are_visible_until_they_take_effect() {
     assert_eq!(failure(&third, create).await, "42501");
     assert_eq!(failure(&one, create).await, "55000");
     let votes = "select vote from pyralog_members where vote is not null";
-    assert_eq!(rows(&third, votes).await.unwrap(), format!("{create};"));
-    other.execute(create, &[]).await.unwrap();
+    assert_eq!(
+        rows(&third, votes).await.unwrap(),
+        "CREATE TABLE t (id integer NOT NULL, CONSTRAINT t_pkey PRIMARY KEY (id));"
+    );
+    other
+        .execute("CREATE TABLE public.t (id int4, PRIMARY KEY (id))", &[])
+        .await
+        .unwrap();
     assert_eq!(rows(&third, votes).await.unwrap(), "");
     assert_eq!(failure(&third, "table t").await, "42501");
 }
@@ -163,10 +169,8 @@ async fn private_column_is_null_for_other_members_and_survives_their_updates() {
 async fn features_without_a_deterministic_result_are_refused() {
     let (_dir, _servers, [client, ..]) = start(COUNTERS).await;
     for text in [
-        "create table s (id serial)",
-        "create sequence s",
+        "create table s (id real)",
         "create user ann password 'x'",
-        "do $$ begin create table s (id int); end $$",
         "erase from t where id = 1",
         "select anchor()",
         "create database other with (shared)",
@@ -188,4 +192,91 @@ async fn local_user_needs_the_role_of_the_database() {
         .unwrap();
     let (bob, _) = connect_to(port, "bob", SHARED).await.unwrap();
     assert_eq!(rows(&bob, "select count(*) from t").await.unwrap(), "2");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn owner_approves_a_vote_with_random_rows_by_its_id() {
+    let (_dir, servers, [one, _, third]) = start("grant owners to m1").await;
+    let other = servers[1].connect().await;
+    assert_eq!(
+        failure(&one, "create table t as select gen_random_uuid()").await,
+        "55000"
+    );
+    let vote = rows(&other, "select max(vote) from pyralog_members")
+        .await
+        .unwrap();
+    let id = rows(&other, "select max(vote_id) from pyralog_members")
+        .await
+        .unwrap();
+    let approve = format!("select approve_vote('{id}')");
+    assert_eq!(failure(&third, &approve).await, "42501");
+    assert_eq!(failure(&one, &approve).await, "55000");
+    rows(&other, &approve).await.unwrap();
+    assert!(
+        vote.contains(&format!("'{}'", rows(&one, "table t").await.unwrap())),
+        "{vote}"
+    );
+    assert_eq!(failure(&other, &approve).await, "42704");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_draw_distinct_numbers_without_conflicts() {
+    let schema = "create table t (a serial primary key, b bigint generated always as identity unique, n int);
+        insert into t (n) values (0); grant all on t to public; grant usage on t_a_seq to public";
+    let (_dir, _servers, clients) = start(schema).await;
+    let insert = async |client| {
+        for _ in 0..5 {
+            rows(
+                client,
+                "begin; insert into t (n) select generate_series(1, 20); commit",
+            )
+            .await
+            .unwrap();
+        }
+    };
+    tokio::join!(
+        insert(&clients[0]),
+        insert(&clients[1]),
+        insert(&clients[2])
+    );
+    assert_eq!(
+        rows(&clients[0], "select count(*), min(a), min(b) from t")
+            .await
+            .unwrap(),
+        "301|1|1"
+    );
+    assert_eq!(
+        failure(&clients[1], "select setval('t_a_seq', 1)").await,
+        "42501"
+    );
+    rows(&clients[0], "select setval('t_a_seq', 5000)")
+        .await
+        .unwrap();
+    rows(&clients[0], "alter table t alter b restart 7000")
+        .await
+        .unwrap();
+    assert_eq!(
+        rows(&clients[1], "insert into t default values returning a, b")
+            .await
+            .unwrap(),
+        "5001|7000"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn approval_conflicts_if_the_proposal_has_read_changed_rows() {
+    let (_dir, servers, [one, _, third]) = start(&format!("{COUNTERS}; grant owners to m1")).await;
+    let copy =
+        "begin isolation level serializable; create table u as table t; drop table t; commit";
+    assert_eq!(failure(&one, copy).await, "55000");
+    rows(&third, "insert into t values (3, 0)").await.unwrap();
+    let approve = "select approve_vote(max(vote_id)) from pyralog_members";
+    assert_eq!(failure(&servers[1].connect().await, approve).await, "40001");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sequence_cannot_change_under_the_numbers_of_its_transaction() {
+    let (_dir, _servers, [client, ..]) = start("create sequence s").await;
+    let change = "alter sequence s increment 10; select nextval('s'), nextval('s'); alter sequence s increment 1";
+    assert_eq!(failure(&client, change).await, "0A000");
 }

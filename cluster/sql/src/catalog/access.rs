@@ -3,7 +3,7 @@
 use std::ops::{BitAnd, BitOr, BitOrAssign, Not};
 
 use super::Catalog;
-use super::name::ObjectId;
+use super::ObjectId;
 use super::relation::Relation;
 
 /// Owner of an object, and the privileges of others.
@@ -116,6 +116,13 @@ impl Privileges {
         let mut known = PRIVILEGES.iter();
         let found = known.find(|(_, _, own)| own.eq_ignore_ascii_case(name));
         found.map(|(privilege, ..)| *privilege)
+    }
+
+    /// Iterates over the names of the privileges.
+    pub(crate) fn names(self) -> impl Iterator<Item = &'static str> {
+        PRIVILEGES
+            .into_iter()
+            .filter_map(move |(privilege, _, name)| self.has(privilege).then_some(name))
     }
 
     /// Returns the name of the privilege with a letter.

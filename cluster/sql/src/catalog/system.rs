@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use pyralog_types::{Datum, SqlError};
 
 use super::Catalog;
-use super::name::ObjectId;
+use super::ObjectId;
 
 /// Rows of a system relation. A column by which they are looked up gets an index.
 #[derive(Debug)]

@@ -12,6 +12,18 @@ const INVOKER: &str = "security_invoker";
 pub struct ViewOptions(Vec<(String, String)>);
 
 impl ViewOptions {
+    pub(crate) fn new(is_barrier: bool, is_invoker: bool) -> Self {
+        let names = is_barrier
+            .then_some(BARRIER)
+            .into_iter()
+            .chain(is_invoker.then_some(INVOKER));
+        Self(
+            names
+                .map(|name| (name.to_owned(), "true".to_owned()))
+                .collect(),
+        )
+    }
+
     /// Reports whether the conditions of the view hide rows from the expressions of a query.
     pub(crate) fn is_barrier(&self) -> bool {
         self.is_on(BARRIER)

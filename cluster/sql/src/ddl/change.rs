@@ -123,8 +123,8 @@ impl<'a> Change<'a> {
             let next = self.catalog.next_id();
             self.catalog.replace_next_id(if self.is_temporary {
                 self.writes.next_temporary_id()
-            } else if self.catalog.is_shared {
-                // Every node repeats the statement, and must choose the same ids.
+            } else if self.catalog.is_shared() {
+                // Validators accept only the next ids.
                 next
             } else {
                 self.base.session.reserve_object_ids(next)?
@@ -324,7 +324,7 @@ impl<'a> Change<'a> {
         column: ColumnPosition,
         role: ObjectId,
     ) -> Result<(), SqlError> {
-        if !self.catalog.is_shared || table.is_temporary() {
+        if !self.catalog.is_shared() || table.is_temporary() {
             let hint = "Only tables of shared databases have private columns.";
             return Err(SqlError::unsupported("PRIVATE in this table").with_hint(hint));
         }

@@ -280,8 +280,10 @@ impl Change<'_> {
                         catalog,
                         path: view.search_path.clone(),
                     };
-                    let (mut query, mut translator) =
-                        (parse_query(&view.query)?, Translator::new(&from, &to));
+                    let Ok(mut query) = parse_query(&view.query) else {
+                        continue;
+                    };
+                    let mut translator = Translator::new(&from, &to);
                     translator.visit_query(&mut query);
                     if translator
                         .objects

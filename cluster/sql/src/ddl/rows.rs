@@ -101,7 +101,7 @@ fn definition_schema(origin: &Origin) -> Schema {
 }
 
 /// Returns the key of a schema in the table of schemas.
-pub(crate) fn schema_key(hash: Hash) -> Vec<u8> {
+fn schema_key(hash: Hash) -> Vec<u8> {
     let mut key = prefix(TableId::SCHEMAS.get());
     let hash = Datum::Bytea(hash.as_bytes().as_slice().into());
     key.push(&hash, ColumnOrder::ASCENDING);

@@ -1,7 +1,7 @@
 //! Literals whose values depend on the clock or the time zone, such as `'today'` or `'2026-01-01'::timestamptz`.
 //!
 //! A definition keeps the values that they had in its statement. Its deparsed text has those values, so it is
-//! stored instead. A shared database reads such literals in UTC and refuses those of the clock.
+//! stored instead.
 
 use pyralog_parser::{parse_expression, parse_query};
 use pyralog_types::SqlError;
@@ -12,12 +12,8 @@ use crate::deparse::{deparse_expression, deparse_view};
 use crate::session::Environment;
 
 /// Returns the deparsed form of a text, if it may have such literals.
-fn deparse_if_needed(
-    text: &str,
-    environment: &Environment<'_>,
-    deparse: impl FnOnce() -> String,
-) -> Option<String> {
-    if environment.catalog.is_shared || !text.contains('\'') {
+fn deparse_if_needed(text: &str, deparse: impl FnOnce() -> String) -> Option<String> {
+    if !text.contains('\'') {
         return None;
     }
     let (text, deparsed) = (text.to_ascii_lowercase(), deparse());
@@ -39,7 +35,7 @@ pub(super) fn fix_expression_times(
     table: &Table,
     environment: &Environment<'_>,
 ) -> Result<String, SqlError> {
-    match deparse_if_needed(&text, environment, || {
+    match deparse_if_needed(&text, || {
         deparse_expression(&text, Some(table), false, environment)
     }) {
         Some(deparsed) => Ok(parse_expression(&deparsed)?.to_string()),
@@ -52,9 +48,9 @@ pub(super) fn fix_view_times(
     mut view: View,
     environment: &Environment<'_>,
 ) -> Result<View, SqlError> {
-    if let Some(deparsed) = deparse_if_needed(&view.query, environment, || {
-        deparse_view(&view, false, 0, environment)
-    }) {
+    if let Some(deparsed) =
+        deparse_if_needed(&view.query, || deparse_view(&view, false, 0, environment))
+    {
         let query = parse_query(deparsed.trim_end_matches(';'))?;
         view.query = stored_query(&query, environment)?;
     }

@@ -237,7 +237,11 @@ impl Change<'_> {
         }
         for view in views(&self.catalog).filter(|view| view.id != relation.id()) {
             self.environment().session.charge_binding(&view.query)?;
-            let mut query = parse_query(&view.query)?;
+            // In a shared database, a view may have any text.
+            let Ok(mut query) = parse_query(&view.query) else {
+                continue;
+            };
+            let before = query.to_string();
             let mut used = UsedNames::default();
             used.visit_query(&query);
             for_each_relation(&mut query, |name, item| {
@@ -246,7 +250,7 @@ impl Change<'_> {
                 }
             });
             let query = query.to_string();
-            if query != view.query {
+            if query != before {
                 adapted.push(View {
                     query,
                     ..(**view).clone()

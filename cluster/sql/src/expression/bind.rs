@@ -72,8 +72,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) role: ObjectId,
     /// Whether this is the query of a view, whose schemas need no privileges.
     pub(crate) is_view: bool,
-    /// Set for a view or an expression of a shared database, which other members evaluate in their sessions.
-    pub(crate) is_shared_definition: bool,
+    /// Whether it binds a view of a shared database, whose author the reader does not trust.
+    pub(crate) is_shared_view: bool,
     /// Path by which a printed definition finds its objects, if it is not that of the environment.
     pub(crate) printed_path: Option<&'a SearchPath>,
     /// Record of what the names mean, while a view is created.
@@ -180,7 +180,7 @@ impl<'a> Binder<'a> {
             reserved_bytes: Cell::new(0),
             role: environment.session.role(),
             is_view: false,
-            is_shared_definition: false,
+            is_shared_view: false,
             printed_path: None,
             resolved: None,
             accesses: RefCell::default(),
@@ -192,7 +192,6 @@ impl<'a> Binder<'a> {
         Self {
             role: ObjectId::SUPERUSER,
             is_view: true,
-            is_shared_definition: environment.catalog.is_shared,
             ..Self::new(environment, Vec::new())
         }
     }

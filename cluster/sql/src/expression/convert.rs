@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pyralog_types::scalar::{self, arithmetic, string};
 use pyralog_types::{
     ColumnType, Date, Datum, Interval, Jsonb, Numeric, SqlError, SqlState, Text, Time, TimeZone,
     Timestamp, without_padding,
@@ -79,15 +80,7 @@ fn cut(datum: &Datum, sql_type: &SqlType, modifier: TypeModifier) -> Datum {
         }
         _ => return datum.clone(),
     };
-    let shorten = |text: &Text| match text.char_indices().nth(limit) {
-        Some((end, _)) => new_text(&text[..end]),
-        None => text.clone(),
-    };
-    match datum {
-        Datum::Text(text) => Datum::Text(shorten(text)),
-        Datum::Char(text) => Datum::Char(shorten(text)),
-        other => other.clone(),
-    }
+    string::cut(datum, limit)
 }
 
 /// Maximum length of the text of a value within an array or row. Each level doubles the quotes, so
@@ -398,12 +391,7 @@ fn to_text(
 
 fn convert_time(datum: &Datum, to: &SqlType, zone: &TimeZone) -> Result<Datum, SqlError> {
     let local = match datum {
-        Datum::Date(date) => date.to_timestamp().ok_or_else(|| {
-            SqlError::new(
-                SqlState::DATETIME_OVERFLOW,
-                "date out of range for timestamp",
-            )
-        })?,
+        Datum::Date(date) => arithmetic::to_timestamp(*date)?,
         Datum::Timestamp(time) => *time,
         Datum::Timestamptz(time) => zone.to_local(*time).ok_or_else(timestamp_range)?,
         Datum::Interval(interval) => {
@@ -500,16 +488,10 @@ pub(crate) fn to_i64(datum: &Datum, to: &SqlType) -> Result<i64, SqlError> {
         Datum::Int8(number) => *number,
         Datum::Float4(number) => float_to_i64((*number).into()).ok_or_else(range)?,
         Datum::Float8(number) => float_to_i64(*number).ok_or_else(range)?,
-        Datum::Numeric(number) if !number.is_finite() => {
-            let name = if *number == Numeric::NAN {
-                "NaN"
-            } else {
-                "infinity"
-            };
-            let message = format!("cannot convert {name} to {to}");
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        Datum::Numeric(_) => {
+            let to = to.to_column_type().unwrap_or(ColumnType::Int8);
+            scalar::integer(&arithmetic::to_integer(datum, &to)?)?
         }
-        Datum::Numeric(number) => number.to_i64().ok_or_else(range)?,
         _ => return Err(unknown_conversion(to)),
     })
 }

@@ -23,7 +23,8 @@ mod text;
 
 use std::collections::BTreeMap;
 
-use pyralog_types::{Datum, SqlError, SqlState};
+use pyralog_types::scalar::{int4, integer, text, text_datum, to_usize, unexpected};
+use pyralog_types::{Datum, SqlError};
 
 pub(crate) use self::regex::RegexCache;
 use super::evaluate::Invocation;
@@ -66,6 +67,7 @@ pub(super) fn is_system_function(name: &str) -> bool {
     const NAMES: &[&str] = &[
         "acldefault",
         "anchor",
+        "approve_vote",
         "archive_history",
         "backup",
         "col_description",
@@ -82,6 +84,7 @@ pub(super) fn is_system_function(name: &str) -> bool {
         "nextval",
         "obj_description",
         "prove",
+        "prove_absent",
         "prove_row",
         "publish_key",
         "row_security_active",
@@ -97,31 +100,6 @@ pub(super) fn is_system_function(name: &str) -> bool {
     let is_own = matches!(name, "pg_typeof" | "pg_size_pretty" | "pg_column_size");
     let prefixes = ["pg_", "has_", "to_reg"];
     NAMES.contains(&name) || !is_own && prefixes.iter().any(|prefix| name.starts_with(prefix))
-}
-
-/// Returns the error for an argument that the binder should have converted.
-fn unexpected(datum: &Datum) -> SqlError {
-    let message = format!("unexpected argument {datum:?}");
-    SqlError::new(SqlState::INTERNAL, message)
-}
-
-/// Returns an argument of a character type.
-fn text(datum: &Datum) -> Result<&str, SqlError> {
-    match datum {
-        Datum::Text(text) => Ok(text),
-        Datum::Char(text) => Ok(pyralog_types::without_padding(text)),
-        other => Err(unexpected(other)),
-    }
-}
-
-/// Returns an argument of an integer type.
-fn integer(datum: &Datum) -> Result<i64, SqlError> {
-    match datum {
-        Datum::Int2(number) => Ok((*number).into()),
-        Datum::Int4(number) => Ok((*number).into()),
-        Datum::Int8(number) => Ok(*number),
-        other => Err(unexpected(other)),
-    }
 }
 
 fn float(datum: &Datum) -> Result<f64, SqlError> {
@@ -144,23 +122,6 @@ fn bytes(datum: &Datum) -> Result<&[u8], SqlError> {
         Datum::Bytea(bytes) => Ok(bytes),
         other => Err(unexpected(other)),
     }
-}
-
-/// Returns a text as a value. It must not contain the character NUL.
-fn text_datum(text: impl Into<std::sync::Arc<str>>) -> Result<Datum, SqlError> {
-    let text = pyralog_types::Text::new(text).map_err(|_| pyralog_types::InputError::Nul)?;
-    Ok(Datum::Text(text))
-}
-
-/// Returns an `integer`.
-fn int4(number: usize) -> Result<Datum, SqlError> {
-    let number = i32::try_from(number).map_err(|_| SqlError::out_of_range("integer"))?;
-    Ok(Datum::Int4(number))
-}
-
-/// Converts a length or position, which is 0 if it is negative.
-fn to_usize(number: i64) -> usize {
-    usize::try_from(number.max(0)).unwrap_or(usize::MAX)
 }
 
 /// Reports whether the array after `VARIADIC` is NULL.

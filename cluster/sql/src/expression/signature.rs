@@ -30,6 +30,8 @@ function backup(text) int8 v
 function prove(int8) bytea v
 function prove_row(bytea) bytea v
 function prove_row(bytea,_text) bytea v
+function prove_absent(regclass,_text) bytea v
+function approve_vote(text) void v
 function publish_key() void v
 function prove(int8,_text) bytea v nullable
 function prove(int8,_text,bool) bytea v nullable

@@ -27,7 +27,10 @@ impl PointInTime {
         if table.id.is_temporary() {
             return Err(no_temporary_history(name));
         }
-        let (message, hint) = match (table.id.is_external() || catalog.is_shared, self.is_height) {
+        let (message, hint) = match (
+            table.id.is_external() || catalog.is_shared(),
+            self.is_height,
+        ) {
             (true, true) | (false, false) => return Ok(RowVersions::AsOf(self.expression)),
             (true, false) => (
                 format!("AS OF VERSION and AS OF TIMESTAMP are not supported for table \"{name}\""),

@@ -30,9 +30,8 @@ pub struct Limits {
     pub value_bytes: usize,
     /// Memory that the statement shares with others.
     pub pool: Option<MemoryPool>,
-    /// Work of all finished executions with these limits, which counts towards `work_units`. A definition has
-    /// several executions.
-    pub total_work: Option<Arc<AtomicUsize>>,
+    /// Whether a call is charged for its worst case, because nothing can cancel it.
+    pub is_metered: bool,
 }
 
 impl Default for Limits {
@@ -42,7 +41,7 @@ impl Default for Limits {
             memory_bytes: 256 << 20,
             value_bytes: 64 << 20,
             pool: None,
-            total_work: None,
+            is_metered: false,
         }
     }
 }
@@ -87,12 +86,7 @@ pub(super) fn exceeded(what: &str, limit: usize) -> SqlError {
 }
 
 impl Budget {
-    pub(crate) fn new(mut limits: Limits) -> Self {
-        if let Some(total) = &limits.total_work {
-            limits.work_units = limits
-                .work_units
-                .saturating_sub(total.load(Ordering::Relaxed));
-        }
+    pub(crate) fn new(limits: Limits) -> Self {
         Self {
             work: Cell::new(0),
             steps: Cell::new(0),
@@ -103,9 +97,9 @@ impl Budget {
         }
     }
 
-    /// Reports whether someone pays for the work, so that costs must be those of the worst case.
+    /// Reports whether costs must be those of the worst case.
     pub(crate) fn is_metered(&self) -> bool {
-        self.limits.total_work.is_some()
+        self.limits.is_metered
     }
 
     pub(crate) fn set_work_limit(&mut self, units: usize) {
@@ -188,18 +182,6 @@ impl Budget {
         };
         reservation.add(bytes)?;
         Ok(reservation)
-    }
-}
-
-impl Drop for Budget {
-    fn drop(&mut self) {
-        if let Some(total) = &self.limits.total_work {
-            let work = self
-                .work
-                .get()
-                .min(self.limits.work_units.saturating_add(1));
-            total.fetch_add(work, Ordering::Relaxed);
-        }
     }
 }
 

@@ -125,7 +125,8 @@ pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepar
     };
     environment.session.charge_binding(&view.query)?;
     let query = parse_query(&view.query)?;
-    let binder = Binder::of_definition(&environment);
+    let mut binder = Binder::of_definition(&environment);
+    binder.is_shared_view = environment.catalog.is_shared() && view.id >= ObjectId::FIRST_USER;
     bind_with(&query, binder, BoundQuery::finish_types, Ok)
 }
 

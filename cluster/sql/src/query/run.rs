@@ -117,7 +117,7 @@ impl Run {
             memory_bytes: 1 << 20,
             value_bytes: 1 << 20,
             pool: None,
-            total_work: None,
+            is_metered: false,
         };
         Self::new(Vec::new(), limits)
     }
@@ -129,7 +129,7 @@ impl Run {
             memory_bytes: work_units.saturating_mul(BYTES_PER_UNIT),
             value_bytes: 1 << 20,
             pool: None,
-            total_work: Some(Arc::default()),
+            is_metered: true,
         };
         Self::new(Vec::new(), limits)
     }

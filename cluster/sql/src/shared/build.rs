@@ -1,82 +1,82 @@
 //! Commands from the changes of a session.
 
-use pyralog_primitives::{Address, LeafCount};
+use pyralog_primitives::Address;
 use pyralog_records::{ColumnValues, push_value};
+use pyralog_tables::form::{Change, Object, Part, is_invisible};
+use pyralog_tables::{
+    Commit, CompiledCatalog, DatabaseReader, Definition, EncryptedValue, OWNERS, Read, ReaderKey,
+    RowWrite, SchemaChanges, SharedCommand, Step, read_reader_key, table_of, unsupported,
+};
 use pyralog_types::{SqlError, SqlState};
 
-use super::command::{Commit, Definition, Read, RowWrite, SchemaChanges, SharedCommand, Step};
-use super::members::{OWNERS, members, read_key};
-use super::private::{EncryptedValue, ReaderKey};
-use super::schema::unsupported;
-use super::state::{DatabaseReader, table_of};
-use crate::catalog::{Catalog, Name, ObjectId};
-use crate::expression::quote_identifier;
+use super::compile::to_cell;
+use crate::catalog::{Catalog, Name, ObjectId, Table};
 use crate::session::Environment;
-use crate::write::{ChangedRow, Segment, WriteSet};
-
-impl Definition {
-    /// Returns a statement of the superuser with default settings.
-    pub fn new(text: String) -> Self {
-        Self {
-            text,
-            role: ObjectId::SUPERUSER.get(),
-            search_path: vec![Name::public().to_string()],
-            time_zone: "UTC".to_owned(),
-        }
-    }
-}
+use crate::write::{ChangedRow, WriteSet};
 
 /// Returns the command that creates a database with these members. Each also gets a role with its name, unless
-/// the name is taken.
+/// the name is taken or invalid.
 pub fn build_create(
     schema_changes: SchemaChanges,
     creator: Address,
     members: &[(String, Address)],
 ) -> SharedCommand {
-    let mut taken = vec![OWNERS, "public", "none", "postgres"];
-    let mut statements = Vec::new();
+    let initial = CompiledCatalog::initial(creator);
+    let (mut next_id, mut changes) = (initial.next_id(), Vec::new());
+    let mut add_role = |name, can_login| {
+        let id = next_id;
+        next_id = id.next();
+        changes.push(Change::put(
+            id,
+            Part::Whole,
+            Object::Role { name, can_login },
+        ));
+        id
+    };
+    let (mut taken, mut memberships) = (vec![OWNERS, "public", "none", "postgres"], Vec::new());
     for (name, account) in members {
-        if *account != creator {
-            statements.push(format!("CREATE USER {account}"));
-        }
-        let is_reserved = name.starts_with("pg_") || name.parse::<Address>().is_ok();
-        if !is_reserved && Name::new(name).is_ok() && !taken.contains(&name.as_str()) {
+        let user = initial.member_role(*account).unwrap_or_else(|_| {
+            add_role(
+                Name::new(&account.to_string()).expect("an address is short"),
+                true,
+            )
+        });
+        let is_reserved = name.starts_with("pg_")
+            || name.parse::<Address>().is_ok()
+            || name.contains(is_invisible);
+        if let Ok(role) = Name::new(name)
+            && !is_reserved
+            && !taken.contains(&name.as_str())
+        {
             taken.push(name);
-            statements.push(format!(
-                "CREATE ROLE {} ROLE {account}",
-                quote_identifier(name)
+            memberships.push(Change::put(
+                user,
+                Part::MemberOf(add_role(role, false)),
+                Object::Membership,
             ));
         }
     }
-    let definitions = statements.into_iter().map(Definition::new).collect();
+    changes.extend(memberships);
+    changes.sort_by_key(|change| change.key);
     SharedCommand::Create {
         schema_changes,
-        definitions,
+        steps: vec![Step::Definition(Definition {
+            changes,
+            rows: Vec::new(),
+        })],
     }
 }
 
-/// Returns the command with the changes of a transaction. The environment has the catalogue with these
-/// changes, and the rows without them; `reader` has the same rows.
+/// Returns the changes of a transaction to the committed catalogue and rows. The environment has the catalogue with
+/// these changes, and the rows without them; `reader` has the same rows.
 pub fn build_commit(
     writes: &WriteSet,
-    catalog_version: LeafCount,
+    committed: &Catalog,
     reads: Vec<Read>,
     environment: &Environment<'_>,
     reader: &dyn DatabaseReader,
-) -> Result<SharedCommand, SqlError> {
-    let rows = writes.rows_since_definition();
-    let last = Segment {
-        rows: &rows,
-        catalog: environment.catalog,
-        definition: None,
-    };
-    let mut steps = Vec::new();
-    for Segment {
-        rows,
-        catalog,
-        definition,
-    } in writes.segments().chain([last])
-    {
+) -> Result<Commit, SqlError> {
+    let build = |rows: &[ChangedRow], catalog| {
         let builder = RowBuilder {
             catalog,
             environment,
@@ -85,12 +85,26 @@ pub fn build_commit(
         let rows = rows.iter().filter(|row| {
             row.expected.is_some() || row.before.is_some() || row.after.is_some() || row.has_erasure
         });
-        let rows: Vec<_> = rows
-            .map(|row| builder.build(row))
-            .collect::<Result<_, _>>()?;
-        steps.extend((!rows.is_empty()).then_some(Step::Rows(rows)));
-        steps.extend(definition.cloned().map(Step::Definition));
+        rows.map(|row| builder.build(row))
+            .collect::<Result<Vec<_>, _>>()
+    };
+    let (definitions, mut steps) = (writes.definitions(), Vec::new());
+    for (index, logged) in definitions.iter().enumerate() {
+        let after = definitions
+            .get(index + 1)
+            .map_or(environment.catalog, |next| &next.earlier_catalog);
+        steps.push(Step::Rows(build(
+            &logged.earlier_rows,
+            &logged.earlier_catalog,
+        )?));
+        steps.push(Step::Definition(Definition {
+            changes: logged.changes.clone(),
+            rows: build(&logged.rows, after)?,
+        }));
     }
+    let rows = writes.rows_since_definition();
+    steps.push(Step::Rows(build(&rows, environment.catalog)?));
+    steps.retain(|step| !matches!(step, Step::Rows(rows) if rows.is_empty()));
     // A write has its own condition.
     let is_implied = |read: &Read| {
         let Read::Row { key, version } = read else {
@@ -100,11 +114,26 @@ pub fn build_commit(
         found.is_ok_and(|index| rows[index].expected == *version && rows[index].after.is_some())
     };
     let reads = reads.into_iter().filter(|read| !is_implied(read)).collect();
-    Ok(SharedCommand::Commit(Commit {
-        catalog_version,
+    let compiled = committed.compiled.as_ref().expect("the database is shared");
+    Ok(Commit {
+        catalog_version: committed.version,
+        catalog_hash: compiled.hash(),
         reads,
         steps,
-    }))
+    })
+}
+
+/// Returns a cell for each column. A definition can add and drop columns after it has rewritten the rows.
+fn complete_row(values: &[u8], table: &Table) -> Vec<u8> {
+    let (mut cells, mut complete) = (ColumnValues::new(values), Vec::with_capacity(values.len()));
+    for column in &table.columns {
+        match cells.next() {
+            _ if column.is_dropped => push_value(None, &mut complete),
+            Some(cell) => push_value(cell.expect("the engine has encoded the row"), &mut complete),
+            None => push_value(to_cell(&column.missing).as_deref(), &mut complete),
+        }
+    }
+    complete
 }
 
 struct RowBuilder<'a> {
@@ -121,14 +150,18 @@ impl RowBuilder<'_> {
         let mut write = RowWrite {
             key: row.key.to_vec(),
             expected_version: row.expected,
-            values: row.after.as_deref().map(<[u8]>::to_vec),
+            values: None,
             private: Vec::new(),
         };
         let table = table_of(&row.key).and_then(|table| self.catalog.table(table));
         let table =
             table.ok_or_else(|| SqlError::new(SqlState::INTERNAL, "a changed row has no table"))?;
         let private: Vec<_> = self.catalog.private_columns(table).collect();
-        let Some(after) = row.after.as_ref().filter(|_| !private.is_empty()) else {
+        write.values = row
+            .after
+            .as_deref()
+            .map(|values| complete_row(values, table));
+        let Some(after) = write.values.as_ref().filter(|_| !private.is_empty()) else {
             return Ok(write);
         };
         let mut before = row.before.as_deref().unwrap_or_default().to_vec();
@@ -179,10 +212,13 @@ impl RowBuilder<'_> {
         let not_ready =
             |message: String| SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message);
         let mut readers = Vec::new();
-        for (account, _) in
-            members(self.catalog).filter(|(_, member)| self.catalog.is_granted(*member, role))
+        for account in self
+            .catalog
+            .compiled
+            .iter()
+            .flat_map(|compiled| compiled.accounts_in(role))
         {
-            let key = read_key(self.reader, account)?.ok_or_else(|| {
+            let key = read_reader_key(self.reader, account)?.ok_or_else(|| {
                 not_ready(format!(
                     "account {account} may read a private column, but has not published its key"
                 ))

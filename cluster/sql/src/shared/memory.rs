@@ -7,20 +7,19 @@ use std::sync::Arc;
 use pyralog_primitives::action::Name as DatabaseName;
 use pyralog_primitives::state::VisitRow;
 use pyralog_primitives::write_set::StateValue;
-use pyralog_primitives::{
-    Address, Compute, Domain, GenesisHash, Hash, Height, TimestampMs, TransactionId,
+use pyralog_primitives::{Address, Compute, Domain, GenesisHash, Hash, Height, TimestampMs};
+use pyralog_tables::{
+    CatalogCache, CommandContext, DatabaseReader, Effects, Metadata, SchemaChanges, SharedCommand,
+    execute,
 };
 use pyralog_types::storage::{Direction, KeyRange, StorageError};
-use pyralog_types::{Datum, SqlError};
+use pyralog_types::{Datum, SqlError, SqlState, Timestamp};
 
-use super::build::build_commit;
-use super::command::SharedCommand;
-use super::execute::{BlockSession, CatalogCache, CommandContext, Effects, execute, new_writes};
-use super::members::acting_role;
-use super::state::{DatabaseReader, Metadata, SharedStorage, load_shared_catalog};
-use crate::catalog::{Catalog, SearchPath};
+use super::{SharedStorage, build_commit, build_create, load_shared_catalog};
+use crate::catalog::{Catalog, Name, ObjectId, SearchPath};
 use crate::query::Limits;
-use crate::session::{Environment, NoSystemRelations};
+use crate::session::{Environment, NoSystemRelations, Session};
+use crate::write::{Origin, WriteSet};
 use crate::{parse_statements, prepare_statement};
 
 /// Copy of a shared database in memory. Simulations and load tests build their commands with it.
@@ -66,21 +65,42 @@ impl MemoryDatabase {
         Ok(())
     }
 
-    fn context<'a>(
-        &self,
-        database: &'a DatabaseName,
-        sender: Address,
-        input: &[u8],
-    ) -> CommandContext<'a> {
-        CommandContext {
-            genesis: GenesisHash::new(Hash::ZERO),
-            database,
-            sender,
-            transaction: TransactionId::new(Domain::DatabaseSecret.hash(input)),
-            height: self.height.next().unwrap_or(self.height),
-            time: TimestampMs::new(0),
-            compute_max: Compute::new(u64::MAX),
+    /// Returns the catalogue.
+    pub fn catalog(&self) -> Result<&Arc<Catalog>, SqlError> {
+        self.catalog.as_ref().ok_or_else(|| {
+            SqlError::new(
+                SqlState::UNDEFINED_DATABASE,
+                format!("database \"{}\" does not exist", self.name),
+            )
+        })
+    }
+
+    /// Returns the command that creates a database without votes, with these members and first statements.
+    pub fn build_create(
+        creator: Address,
+        members: &[Address],
+        text: &str,
+    ) -> Result<SharedCommand, SqlError> {
+        let members: Vec<_> = members
+            .iter()
+            .map(|member| (String::new(), *member))
+            .collect();
+        let mut create = build_create(SchemaChanges::ByOwner, creator, &members);
+        let mut database = Self::new(DatabaseName::from_static("new"), BTreeMap::new())?;
+        database
+            .apply(
+                creator,
+                TimestampMs::new(0),
+                &create.encode(),
+                Compute::new(u64::MAX),
+            )
+            .1?;
+        if let (SharedCommand::Create { steps, .. }, SharedCommand::Commit(first)) =
+            (&mut create, database.run(creator, text)?.0)
+        {
+            steps.extend(first.steps);
         }
+        Ok(create)
     }
 
     /// Executes an encoded command in a block of its own, like [`execute`], and keeps its changes.
@@ -95,7 +115,10 @@ impl MemoryDatabase {
         let context = CommandContext {
             time,
             compute_max,
-            ..self.context(&name, sender, command)
+            genesis: GenesisHash::new(Hash::ZERO),
+            database: &name,
+            sender,
+            height: self.height.next().unwrap_or(self.height),
         };
         let (compute, effects) = execute(command, &context, self, &mut cache);
         self.cache = cache;
@@ -119,15 +142,23 @@ impl MemoryDatabase {
         sender: Address,
         text: &str,
     ) -> Result<(SharedCommand, Vec<Vec<Datum>>), SqlError> {
-        let first = self
-            .catalog
+        let first = self.catalog()?;
+        let role = first
+            .compiled
             .as_ref()
-            .ok_or_else(|| super::execute::undefined(&self.name))?;
-        let context = self.context(&self.name, sender, text.as_bytes());
-        let random_count = Cell::new(0);
-        let session = BlockSession::new(&context, acting_role(first, sender)?, &random_count);
+            .expect("the database is shared")
+            .acting_role(sender)?;
+        let session = SeededSession {
+            role,
+            database: &self.name,
+            seed: Cell::new(Domain::DatabaseSecret.hash(text.as_bytes())),
+        };
+        let origin = Origin {
+            cluster: Hash::ZERO,
+            database: Name::truncated(self.name.as_str()).expect("it is a name"),
+        };
         let (storage, search_path) = (SharedStorage::new(self), SearchPath::default());
-        let (mut writes, mut rows) = (new_writes(&context)?, Vec::new());
+        let (mut writes, mut rows) = (WriteSet::new(origin, usize::MAX), Vec::new());
         let environment = Environment {
             catalog: first,
             search_path: &search_path,
@@ -157,7 +188,13 @@ impl MemoryDatabase {
             ..environment
         };
         Ok((
-            build_commit(&writes, first.version, Vec::new(), &environment, self)?,
+            SharedCommand::Commit(build_commit(
+                &writes,
+                first,
+                Vec::new(),
+                &environment,
+                self,
+            )?),
             rows,
         ))
     }
@@ -177,5 +214,42 @@ impl DatabaseReader for MemoryDatabase {
             Direction::Backward => found.rev().try_for_each(|(key, value)| visit(key, value)),
         };
         Ok(())
+    }
+}
+
+/// Session whose clock stands still, and whose random values follow from a seed.
+struct SeededSession<'a> {
+    role: ObjectId,
+    database: &'a DatabaseName,
+    seed: Cell<Hash>,
+}
+
+impl Session for SeededSession<'_> {
+    fn transaction_time(&self) -> Timestamp {
+        Timestamp::new(0).expect("it is in range")
+    }
+
+    fn random_bytes(&self) -> Result<[u8; 16], SqlError> {
+        self.seed
+            .update(|seed| Domain::DatabaseSecret.hash(seed.as_bytes()));
+        Ok(*self
+            .seed
+            .get()
+            .as_bytes()
+            .first_chunk()
+            .expect("it has 32 bytes"))
+    }
+
+    fn next_row_number(&self) -> Result<i64, SqlError> {
+        let bytes = *self.random_bytes()?.first_chunk().expect("it has 16 bytes");
+        Ok(i64::from_le_bytes(bytes) & i64::MAX)
+    }
+
+    fn role(&self) -> ObjectId {
+        self.role
+    }
+
+    fn database_name(&self) -> &str {
+        self.database.as_str()
     }
 }

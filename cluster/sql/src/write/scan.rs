@@ -35,16 +35,12 @@ impl Writer<'_> {
         rules: &TableRules,
         mut visit: impl FnMut(&mut Self, FoundRow) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
-        // The chain charges compute for each seek, so batches would change the receipts of past blocks.
-        let count_min = if self.environment.catalog.is_shared {
-            usize::MAX
-        } else {
-            BATCH_ROW_COUNT_MIN
-        };
         let mut range = table_range(rules);
         loop {
-            let rows = self.read_rows(rules, &range, count_min)?;
-            let last = rows.last().filter(|_| is_batch_complete(&rows, count_min));
+            let rows = self.read_rows(rules, &range, BATCH_ROW_COUNT_MIN)?;
+            let last = rows
+                .last()
+                .filter(|_| is_batch_complete(&rows, BATCH_ROW_COUNT_MIN));
             let next = last.map(|last| [&last.key[..], &[0]].concat());
             rows.into_iter().try_for_each(|row| visit(self, row))?;
             match next {

@@ -20,8 +20,8 @@ use pyralog_types::command::{
 use pyralog_types::storage::{Direction, KeyRange, Storage, StorageError};
 use pyralog_types::{MemoryPool, PoolShare, SqlError, SqlState, prefix_end};
 
+pub(crate) use self::steps::ChangedRow;
 use self::steps::LoggedDefinition;
-pub(crate) use self::steps::{ChangedRow, Segment};
 pub(crate) use self::temporary::OnCommit;
 use self::temporary::{FIRST_OBJECT, is_temporary, permanent};
 use super::check::Check;

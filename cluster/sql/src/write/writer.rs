@@ -97,11 +97,6 @@ impl<'a> Writer<'a> {
         self.rules.insert(rules.table.id, Arc::clone(rules));
     }
 
-    /// Iterates over the rules that the writer has.
-    pub(crate) fn bound_rules(&self) -> impl Iterator<Item = &Arc<TableRules>> {
-        self.rules.values()
-    }
-
     /// Evaluates an expression of the catalogue.
     pub(crate) fn evaluate(
         &self,
@@ -384,7 +379,7 @@ impl<'a> Writer<'a> {
     /// Returns the key of a new row in a table without primary key.
     pub(super) fn next_hidden_key(&mut self) -> Result<i64, SqlError> {
         match &mut self.writes.hidden_key_count {
-            // A definition numbers all rows of a table, in the same way on each node.
+            // A definition numbers all rows of a table, in the same way for each owner that votes.
             Some(count) => {
                 *count += 1;
                 Ok(*count)

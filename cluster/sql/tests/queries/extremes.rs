@@ -136,7 +136,7 @@ fn every_signature_survives_extreme_arguments() {
         memory_bytes: 256 << 10,
         value_bytes: 64 << 10,
         pool: Some(pool.clone()),
-        total_work: None,
+        is_metered: false,
     };
     let mut failures = BTreeMap::new();
     for signature in SIGNATURES.lines() {

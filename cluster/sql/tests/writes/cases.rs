@@ -44,6 +44,10 @@ pub(crate) fn to_json(answer: &Result<Answer, SqlError>) -> Value {
     }
 }
 
+pub(crate) fn is_outside_of_allowlist(message: &str) -> bool {
+    message.ends_with(" in a shared database is not supported")
+}
+
 /// Reports whether two answers are the same. Rows have an order only if the statement gives one.
 pub(crate) fn is_same(statement: &str, found: &Value, expected: &Value) -> bool {
     let sorted = |answer: &Value| {
@@ -81,11 +85,9 @@ fn check(mode: Mode) -> usize {
                 differences.push(format!("{statement}\n  panics"));
                 break;
             };
-            // The rest of the session depends on the sequence.
-            if found[1]
-                .as_str()
-                .is_some_and(|message| message.contains("serial or identity column in a shared"))
-            {
+            // The rest of the session depends on the definition.
+            if found[1].as_str().is_some_and(is_outside_of_allowlist) {
+                println!("{statement}: {found}");
                 break;
             }
             count += 1;

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use pyralog_primitives::action::Name;
 use pyralog_primitives::{
     Address, Compute, GenesisHash, Hash, Height, LeafCount, LeafIndex, SecretKey, TimestampMs,
-    TransactionId,
 };
-use pyralog_sql::shared::{
-    CatalogCache, CommandContext, Commit, Definition, MemoryDatabase, Metadata, Outcome, Read,
-    ReaderSecret, RowState, RowWrite, SchemaChanges, SharedCommand, Step, build_create, execute,
-    table_of,
+use pyralog_sql::shared::{MemoryDatabase, build_create, print_steps};
+use pyralog_tables::form::Object;
+use pyralog_tables::{
+    CatalogCache, CommandContext, Commit, CompiledCatalog, Definition, Metadata, Outcome, Read,
+    ReaderSecret, RowState, RowWrite, SchemaChanges, SharedCommand, Step, execute, table_of,
 };
 use pyralog_types::{SqlError, SqlState};
 
@@ -115,10 +115,21 @@ fn rows(command: &SharedCommand) -> Vec<RowWrite> {
     rows.clone()
 }
 
+fn compiled(database: &MemoryDatabase) -> CompiledCatalog {
+    CompiledCatalog::load(database, &Metadata::read(database).unwrap().unwrap()).unwrap()
+}
+
+fn steps(database: &MemoryDatabase, text: &str) -> Vec<Step> {
+    let SharedCommand::Commit(commit) = build(database, OWNER, text) else {
+        panic!("not a commit")
+    };
+    commit.steps
+}
+
 fn commit(database: &MemoryDatabase, reads: Vec<Read>, steps: Vec<Step>) -> SharedCommand {
-    let catalog_version = Metadata::read(database).unwrap().unwrap().catalog_version;
     SharedCommand::Commit(Commit {
-        catalog_version,
+        catalog_version: Metadata::read(database).unwrap().unwrap().catalog_version,
+        catalog_hash: compiled(database).hash(),
         reads,
         steps,
     })
@@ -184,13 +195,36 @@ fn writes_without_privilege_are_rejected() {
 #[test]
 fn member_cannot_define_as_another_role() {
     let mut database = create(SchemaChanges::ByOwner, &[("writer", WRITER)]);
-    let text = format!("grant owners to {}", account(WRITER));
-    let as_superuser = commit(
-        &database,
-        Vec::new(),
-        vec![Step::Definition(Definition::new(text))],
-    );
-    assert_rejected(&mut database, WRITER, &as_superuser, "42501");
+    run(
+        &mut database,
+        OWNER,
+        &format!("{SCHEMA}; grant create on schema public to writer"),
+    )
+    .unwrap();
+    run(
+        &mut database,
+        WRITER,
+        "create table own (id serial primary key)",
+    )
+    .unwrap();
+    for text in [
+        "grant owners to writer",
+        "create role other",
+        "create schema other",
+        "drop table box",
+        "create index on box (weight)",
+        "alter table box owner to writer",
+        "alter table own owner to owners",
+        "alter table box drop constraint box_tag_key",
+        "alter table box alter id type bigint",
+        "alter table own add foreign key (id) references box",
+        "comment on table box is 'x'",
+        "create view secret as table box",
+        "grant delete on box to public",
+    ] {
+        let command = build(&database, OWNER, text);
+        assert_rejected(&mut database, WRITER, &command, "42501");
+    }
 }
 
 #[test]
@@ -297,19 +331,6 @@ fn writes_outside_of_user_rows_are_rejected() {
         }])],
     );
     assert_rejected(&mut database, WRITER, &moved, "42804");
-    for text in [
-        "delete from box",
-        "select 1",
-        "drop table box; drop table port",
-        "create temp table t (a int)",
-    ] {
-        let command = commit(
-            &database,
-            Vec::new(),
-            vec![Step::Definition(Definition::new(text.to_owned()))],
-        );
-        assert_rejected(&mut database, OWNER, &command, "22023");
-    }
 }
 
 #[test]
@@ -365,43 +386,22 @@ fn huge_commands_end_within_their_compute() {
     for (text, code) in [
         (
             "insert into box select n, 'ham', 1 from generate_series(3, 7000) n",
-            "54000",
+            "53400",
         ),
         ("insert into note values (repeat('x', 300))", "54000"),
     ] {
         let command = build(&database, OWNER, text);
         assert_rejected(&mut database, OWNER, &command, code);
-    }
-    for text in [
-        "create table t as select count(*) from generate_series(1, 1e12::bigint)",
-        "create table t as with recursive r as (select 1 union all select 1 from r) select count(*) from r",
-        "create table t as select count(*) from generate_series(1, 999) n where 'a' ~ ('(a{1,100}){1,100}' || n)",
-        "create table t as select array_fill(''::text, array[9999])::char(10485760)[] is null",
-        "create table t (a char(10485760)[])",
-        &format!("create table t (a bool check (a{}))", "=a".repeat(3_900)),
-        &format!(
-            "create view v as select 1{}",
-            format!("{}+case when true then 1 end", "+1".repeat(150)).repeat(400)
-        ),
-        &format!(
-            "create view v as select 1, 1{}",
-            " union select 1, 1".repeat(7_000)
-        ),
-        "alter table box add check (length(repeat('x', 1000000000)) > 0)",
-        "alter table box add check (repeat('ab', 400000) ~ '^(a|b|ab)*(a|b)*c$')",
-    ] {
-        let command = commit(
-            &database,
-            Vec::new(),
-            vec![Step::Definition(Definition::new(text.to_owned()))],
+        let (_, effects) = database.apply(
+            account(OWNER),
+            TIME,
+            &command.encode(),
+            Compute::new(u64::MAX),
         );
-        let (compute, effects) =
-            database.apply(account(OWNER), TIME, &command.encode(), COMPUTE_MAX);
-        assert!(effects.is_err() && compute <= COMPUTE_MAX, "{text}");
+        assert_eq!(effects.unwrap_err().state(), SqlState::PROGRAM_LIMIT);
     }
 }
 
-/// Local databases scan in batches of 1,024 rows. A shared one must not: extra seeks would change receipts.
 #[test]
 fn check_validation_compute_is_linear_in_row_count() {
     let [small, medium, large] = [1000, 1020, 1040].map(|count| {
@@ -505,7 +505,6 @@ fn cache_changes_neither_cost_nor_effects() {
             genesis: GenesisHash::new(Hash::ZERO),
             database: &name,
             sender: account(OWNER),
-            transaction: TransactionId::new(Hash::ZERO),
             height: Height::new(height),
             time: TIME,
             compute_max: COMPUTE_MAX,
@@ -646,10 +645,6 @@ fn definitions_cannot_deceive_other_members() {
             "create view v as select set_config('role', 'reader', false); table v",
             "0A000",
         ),
-        (
-            "create index on box (id) where 'now'::timestamp > '2030-01-01'",
-            "0A000",
-        ),
         ("create table copy as select * from deal", "0A000"),
         ("alter role writer createrole", "0A000"),
         ("alter table box add _signer text", "42701"),
@@ -688,4 +683,130 @@ fn regular_expression_in_a_check_is_affordable() {
         .apply(account(OWNER), TIME, &command, Compute::new(200_000))
         .1
         .unwrap();
+}
+
+#[test]
+fn features_outside_of_the_allowlist_fail_at_the_sender_with_their_names() {
+    let database = freight(SCHEMA);
+    for (text, name) in [
+        ("create schema \"a.b\"", "a dot"),
+        ("create table t (a float8)", "double precision"),
+        ("create table t as select 1::real", "real"),
+        ("create table t (a char(10485760)[])", "character(10485760)"),
+        ("alter table box add check (repeat(tag, 9) <> '')", "repeat"),
+        (
+            "alter table box add check (tag !~ port)",
+            "regular expression",
+        ),
+        ("create index on box (md5(tag))", "md5"),
+        ("create table t (a numeric default random())", "random"),
+        (
+            "create table t (a timestamptz check (a::date > '2020-01-01'))",
+            "timestamp with time zone",
+        ),
+        (
+            "grant select on box to reader with grant option",
+            "GRANT OPTION",
+        ),
+    ] {
+        let error = database.run(account(OWNER), text).expect_err(text);
+        assert!(
+            error.state().code() == "0A000" && error.message().contains(name),
+            "{text}: {error}"
+        );
+    }
+}
+
+#[test]
+fn rewrite_must_have_all_rows() {
+    let mut database = freight(SCHEMA);
+    let rewrite = "alter table box alter tag type int using length(md5(tag)) + id";
+    let early = build(&database, OWNER, rewrite);
+    run(
+        &mut database,
+        WRITER,
+        "insert into box values (3, 'ham', 1, 'c')",
+    )
+    .unwrap();
+    assert_rejected(&mut database, OWNER, &early, "40001");
+    run(&mut database, OWNER, rewrite).unwrap();
+    assert_eq!(query(&database, "select id from box where tag = 35"), "3");
+}
+
+/// Each printed statement compiles to the command from which it was printed.
+#[test]
+fn printed_sql_has_the_effect_of_its_command() {
+    let mut database = freight(SCHEMA);
+    for text in [
+        "create schema yard",
+        "create type yard.state as enum ('in', 'it''s out')",
+        "alter type yard.state add value 'lost'",
+        r#"create table yard."Slot" (id int primary key, s yard.state not null default 'in', at timestamptz(3) default now())"#,
+        "alter table box add note text default E'a\\nb' /* harmless */",
+        "alter table box add check (tag like 'a%' or weight between 1 and 99) not valid",
+        "create unique index on box (lower(tag) desc nulls last) include (port) where weight > 1",
+        "alter table box add check (now() at time zone 'UTC' > 'yesterday')",
+        "alter table box alter port set not null",
+        "alter table box rename tag to label",
+        "alter table box drop constraint box_port_fkey",
+        "alter table box add foreign key (port) references port on delete cascade deferrable",
+        "create sequence s as smallint increment -2 cycle",
+        "grant delete on box to reader",
+        "revoke update on box from writer",
+        "grant writer to reader",
+        "comment on column box.id is 'x'",
+        "insert into port values (E'\\u202eant'); delete from box where id = 2",
+        "alter table port owner to reader",
+        "alter table port rename to quay",
+        "drop table box",
+    ] {
+        let original = steps(&database, text);
+        let printed = print_steps(&original, &compiled(&database)).unwrap();
+        assert!(
+            printed.is_ascii() && !printed.contains("harmless"),
+            "{printed}"
+        );
+        assert_eq!(steps(&database, &printed), original, "{printed}");
+        run(&mut database, OWNER, text).unwrap();
+    }
+}
+
+#[test]
+fn label_cannot_move_under_its_rows() {
+    let mut database = freight("create type e as enum ('approved')");
+    let mut steps = steps(&database, "alter type e add value 'void'");
+    let Step::Definition(definition) = &mut steps[0] else {
+        unreachable!()
+    };
+    let Some(Object::Enum(_, labels)) = &mut definition.changes[0].object else {
+        unreachable!()
+    };
+    (labels[0].0, labels[1].0) = (labels[1].0.clone(), labels[0].0.clone());
+    let command = commit(&database, Vec::new(), steps);
+    assert_rejected(&mut database, OWNER, &command, "22023");
+}
+
+#[test]
+fn rewrite_cannot_orphan_the_rows_of_another_owner() {
+    let mut database = create(SchemaChanges::ByOwner, &[("writer", WRITER)]);
+    let schema = format!(
+        "{SCHEMA}; alter table port owner to writer; alter table box drop constraint box_port_fkey"
+    );
+    run(&mut database, OWNER, &schema).unwrap();
+    let rows = rows(&build(&database, WRITER, "delete from port"));
+    run(
+        &mut database,
+        OWNER,
+        "alter table box add foreign key (port) references port not valid",
+    )
+    .unwrap();
+    let command = commit(
+        &database,
+        Vec::new(),
+        vec![Step::Definition(Definition {
+            changes: Vec::new(),
+            rows,
+        })],
+    );
+    assert_rejected(&mut database, WRITER, &command, "23503");
 }

@@ -16,6 +16,7 @@ use md5::{Digest, Md5};
 use pyralog_fixtures::session_database::{Answer, Mode, SessionDatabase};
 use pyralog_types::{ColumnType, NumericModifier};
 
+use crate::cases::is_outside_of_allowlist;
 use crate::sessions::in_parallel;
 use file::{Expected, ExpectedRows, Order, Record, parse};
 
@@ -181,10 +182,14 @@ fn run_file(suite: Suite, mode: Mode, path: &Path) -> (usize, Vec<(String, Strin
     let records = parse(&std::fs::read_to_string(path).unwrap());
     let mut database = SessionDatabase::with_mode(mode);
     let mut failures = Vec::new();
-    for record in &records {
+    for (count, record) in records.iter().enumerate() {
         let run = AssertUnwindSafe(|| run(suite, record, &mut database));
         let result = catch_unwind(run).unwrap_or_else(|_| Err("panics".to_owned()));
         if let Err(difference) = result {
+            if is_outside_of_allowlist(&difference) {
+                println!("{name}: ends at line {}: {difference}", record.line);
+                return (count, failures);
+            }
             failures.push((
                 format!("{name}:{}", record.line),
                 format!("{}\n{difference}", record.sql),
@@ -236,7 +241,7 @@ fn run_suite(suite: Suite, mode: Mode) {
         let is_own = names
             .iter()
             .any(|name| place.starts_with(&format!("{name}:")));
-        is_own && !*has_failed
+        mode == Mode::Local && is_own && !*has_failed
     });
     assert!(
         exceptions.is_empty(),

@@ -8,7 +8,7 @@
 //! length have it in front, as `u32`.
 
 use super::reader::{Reader, write_sized};
-use super::{CellError, decode_cell, encode_cell};
+use super::{CellError, decode_cell_within, encode_cell};
 use crate::array::{Array, DIMENSION_COUNT_MAX, Dimension};
 use crate::column_type::ColumnType;
 use crate::datum::Datum;
@@ -63,7 +63,11 @@ fn fixed_length(element_type: &ColumnType) -> Option<usize> {
     }
 }
 
-pub(super) fn decode(element_type: &ColumnType, cell: &[u8]) -> Result<Array, CellError> {
+pub(super) fn decode(
+    element_type: &ColumnType,
+    cell: &[u8],
+    digit_count_max: usize,
+) -> Result<Array, CellError> {
     let mut reader = Reader::new(cell);
     let dimension_count = usize::from(reader.byte()?);
     let has_null = match reader.byte()? {
@@ -98,7 +102,7 @@ pub(super) fn decode(element_type: &ColumnType, cell: &[u8]) -> Result<Array, Ce
             Some(length) => reader.bytes(length)?,
             None => reader.sized()?,
         };
-        elements.push(decode_cell(element_type, element)?);
+        elements.push(decode_cell_within(element_type, element, digit_count_max)?);
     }
     if has_null != elements.iter().any(Datum::is_null) {
         return Err(CellError::new("the array has a NULL mark without NULL"));

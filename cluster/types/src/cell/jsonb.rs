@@ -63,21 +63,25 @@ pub(super) fn encode(value: &Jsonb, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn decode(cell: &[u8]) -> Result<Jsonb, CellError> {
+pub(super) fn decode(cell: &[u8], digit_count_max: usize) -> Result<Jsonb, CellError> {
     let mut reader = Reader::new(cell);
-    let value = decode_value(&mut reader, 0)?;
+    let value = decode_value(&mut reader, 0, digit_count_max)?;
     reader.finish()?;
     Ok(value)
 }
 
-fn decode_value(reader: &mut Reader<'_>, depth: u16) -> Result<Jsonb, CellError> {
+fn decode_value(
+    reader: &mut Reader<'_>,
+    depth: u16,
+    digit_count_max: usize,
+) -> Result<Jsonb, CellError> {
     Ok(match reader.byte()? {
         NULL => Jsonb::Null,
         FALSE => Jsonb::Bool(false),
         TRUE => Jsonb::Bool(true),
         NUMBER => {
             let length = u16::from_le_bytes(reader.array()?);
-            let number = numeric::decode(reader.bytes(length.into())?)?;
+            let number = numeric::decode(reader.bytes(length.into())?, digit_count_max)?;
             let number = JsonbNumber::new(number);
             Jsonb::Number(number.ok_or(CellError::new("a jsonb number is not finite"))?)
         }
@@ -87,7 +91,7 @@ fn decode_value(reader: &mut Reader<'_>, depth: u16) -> Result<Jsonb, CellError>
             let mut content = Reader::new(reader.sized()?);
             let mut items = Vec::new();
             while !content.is_empty() {
-                items.push(decode_value(&mut content, depth + 1)?);
+                items.push(decode_value(&mut content, depth + 1, digit_count_max)?);
             }
             Jsonb::Array(JsonbArray::new(items).map_err(|_| TOO_DEEP)?)
         }
@@ -96,7 +100,7 @@ fn decode_value(reader: &mut Reader<'_>, depth: u16) -> Result<Jsonb, CellError>
             let mut entries = Vec::new();
             while !content.is_empty() {
                 let key = decode_text(content.sized()?)?;
-                entries.push((key, decode_value(&mut content, depth + 1)?));
+                entries.push((key, decode_value(&mut content, depth + 1, digit_count_max)?));
             }
             if !entries.is_sorted_by(|(one, _), (two, _)| compare_stored_keys(one, two).is_lt()) {
                 return Err(CellError::new("the keys of an object are not sorted"));

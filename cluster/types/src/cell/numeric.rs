@@ -53,7 +53,16 @@ fn byte_length(integer: i128) -> usize {
     usize::try_from(bits.div_ceil(8)).expect("it is at most 16")
 }
 
-pub(super) fn decode(cell: &[u8]) -> Result<Numeric, CellError> {
+pub(super) fn decode(cell: &[u8], digit_count_max: usize) -> Result<Numeric, CellError> {
+    let number = (cell.len() <= digit_count_max)
+        .then(|| decode_any(cell))
+        .transpose()?;
+    number
+        .filter(|number| number.long_digit_count() <= digit_count_max)
+        .ok_or(CellError::LONG_NUMBER)
+}
+
+fn decode_any(cell: &[u8]) -> Result<Numeric, CellError> {
     let mut reader = Reader::new(cell);
     let head = u16::from_le_bytes(reader.array()?);
     match head {

@@ -422,7 +422,7 @@ impl Numeric {
 
     /// Returns about the number of digits in the text of a long number, and 0 for a short one.
     #[inline]
-    pub(crate) fn long_digit_count(&self) -> usize {
+    pub fn long_digit_count(&self) -> usize {
         match &self.0 {
             Repr::Small { scale, .. } if u32::from(*scale) > i128::MAX.ilog10() => {
                 usize::from(*scale)

@@ -13,9 +13,8 @@ use pyralog_primitives::codec::Canonical as _;
 use pyralog_primitives::staking::GentxFields;
 use pyralog_primitives::transaction::Transaction;
 use pyralog_primitives::{Amount, BasisPoints, Compute, Height, TimestampMs};
-use pyralog_sql::shared::{
-    Commit, MemoryDatabase, Read as Condition, SchemaChanges, SharedCommand, Step, build_create,
-};
+use pyralog_sql::shared::{MemoryDatabase, build_create};
+use pyralog_tables::{Commit, Read as Condition, SchemaChanges, SharedCommand, Step};
 use pyralog_testnet::{Account, eventually, with_test_timeout};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
@@ -131,6 +130,7 @@ async fn four_members_share_a_database() {
             .await
             .unwrap();
         private_value_reaches_only_its_reader(&nodes, &clients).await;
+        absence_is_proved(&nodes[2]);
         concurrent_updates_all_count(&clients).await;
         changes_resume_at_their_cursor(&nodes[0], &clients[0]).await;
         absent_member_catches_up(&mut nodes, &clients[0]).await;
@@ -201,6 +201,7 @@ async fn liar_is_refused(node: &Node) {
         };
         SharedCommand::Commit(Commit {
             catalog_version: valid.catalog_version,
+            catalog_hash: valid.catalog_hash,
             ..commit
         })
         .encode()
@@ -320,6 +321,31 @@ async fn private_value_reaches_only_its_reader(nodes: &[Node], clients: &[Client
             .replace('\n', " ")
             .contains("commitment")
     );
+}
+
+fn absence_is_proved(node: &Node) {
+    node.assert_fails(
+        "prove row freight.boxes 1 --absent -o none.proof",
+        "a row has this key",
+    );
+    node.cli("prove row freight.boxes 2 --absent -o none.proof");
+    let (verify, path) = (
+        "verify none.proof --genesis net.toml",
+        node.sandbox.path("none.proof"),
+    );
+    assert!(node.cli(verify).contains("id = 2"));
+    let proof = std::fs::read(&path).unwrap();
+    let table_name = proof
+        .windows(5)
+        .position(|window| window == b"boxes")
+        .unwrap();
+    let key = proof.iter().rposition(|byte| *byte != 0).unwrap();
+    for position in [table_name, key] {
+        let mut forged = proof.clone();
+        forged[position] ^= 3;
+        std::fs::write(&path, forged).unwrap();
+        assert!(!node.try_cli(verify).status.success());
+    }
 }
 
 async fn concurrent_updates_all_count(clients: &[Client]) {

@@ -122,11 +122,7 @@ impl ExpressionBinder<'_> {
                 Expression::NULL
             }
             Expression::Constant(Datum::Text(text)) if value.sql_type == SqlType::Unknown => {
-                let parsed = if self.binder.is_shared_definition {
-                    crate::shared::parse_stored_literal(&text, target, self.binder.environment)
-                } else {
-                    parse_text(&text, target, self.binder.environment)
-                };
+                let parsed = parse_text(&text, target, self.binder.environment);
                 let parsed = parsed.map_err(|error| error.about(StatementPart::Literal(text)))?;
                 // `IN` converts its left side once for each item. The syntax tree accounts for short values.
                 let bytes = datum_bytes(&parsed);

@@ -184,8 +184,8 @@ impl ExpressionBinder<'_> {
         if self.binder.is_view || self.binder.resolved.is_some() {
             crate::privilege::check_stored_call(function.name)?;
         }
-        if self.binder.is_shared_definition {
-            crate::shared::check_stored_function(&function)?;
+        if self.binder.is_shared_view {
+            crate::shared::check_view_function(&function)?;
         }
         if function.name == "pg_typeof"
             && matches!(arguments[0].expression, Expression::Constant(_))

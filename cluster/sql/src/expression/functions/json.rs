@@ -6,6 +6,8 @@ mod source;
 
 use std::sync::Arc;
 
+pub(super) use pyralog_types::scalar::json::to_text;
+use pyralog_types::scalar::json::{find_key, has_key, kind};
 use pyralog_types::size::{jsonb_bytes, jsonb_text_bytes};
 use pyralog_types::{Datum, Jsonb, JsonbArray, JsonbObject, JsonbTooDeep, SqlError, Text};
 
@@ -17,7 +19,6 @@ use self::change::{Change, change};
 use self::source::JsonText;
 use super::array::array;
 use super::{Functions, bool, int4, integer, text, text_datum, unexpected};
-use crate::expression::convert::new_text;
 use crate::expression::evaluate::{Evaluator, Invocation};
 use crate::query::BYTES_PER_UNIT;
 
@@ -127,27 +128,6 @@ fn keys(datum: &Datum) -> Result<Vec<&str>, SqlError> {
     keys.filter(|key| !key.is_null()).map(text).collect()
 }
 
-fn kind(value: &Jsonb) -> &'static str {
-    match value {
-        Jsonb::Null => "null",
-        Jsonb::Bool(_) => "boolean",
-        Jsonb::Number(_) => "number",
-        Jsonb::String(_) => "string",
-        Jsonb::Array(_) => "array",
-        Jsonb::Object(_) => "object",
-    }
-}
-
-fn find_key<'a>(value: &'a Jsonb, key: &str) -> Option<&'a Jsonb> {
-    let Jsonb::Object(object) = value else {
-        return None;
-    };
-    let entries = object.entries();
-    let found =
-        entries.binary_search_by(|(found, _)| pyralog_types::compare_stored_keys(found, key));
-    found.ok().map(|index| &entries[index].1)
-}
-
 fn item_index(length: usize, index: i64) -> Option<usize> {
     let length = i64::try_from(length).ok()?;
     let index = if index < 0 { index + length } else { index };
@@ -160,15 +140,6 @@ fn find_index(value: &Jsonb, index: i64) -> Option<&Jsonb> {
     };
     let items = array.items();
     item_index(items.len(), index).map(|index| &items[index])
-}
-
-/// Returns a value as text: strings without quotes, and nothing for `null`.
-pub(super) fn to_text(value: &Jsonb) -> Datum {
-    match value {
-        Jsonb::Null => Datum::Null,
-        Jsonb::String(text) => Datum::Text(text.clone()),
-        value => Datum::Text(new_text(&value.to_string())),
-    }
 }
 
 /// Like [`to_text`], for a lookup, which has not been charged for the size of its argument.
@@ -279,15 +250,6 @@ pub(super) fn subscript(value: &Jsonb, subscripts: &[Datum]) -> Datum {
         });
     }
     found.map_or(Datum::Null, |found| jsonb_datum(found.clone()))
-}
-
-fn has_key(value: &Jsonb, key: &str) -> bool {
-    let is_key = |item: &Jsonb| matches!(item, Jsonb::String(text) if **text == *key);
-    match value {
-        Jsonb::Object(_) => find_key(value, key).is_some(),
-        Jsonb::Array(array) => array.items().iter().any(is_key),
-        value => is_key(value),
-    }
 }
 
 /// Reports whether a value has any of some keys, or all: `?|` and `?&`.

@@ -255,17 +255,11 @@ fn bounded(
     Ok(Datum::Float8(function(argument)))
 }
 
-fn abs(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+fn abs(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     match &arguments[0] {
-        Datum::Numeric(number) => Ok(Datum::Numeric(number.abs())),
         Datum::Float4(number) => Ok(Datum::Float4(number.abs())),
         Datum::Float8(number) => Ok(Datum::Float8(number.abs())),
-        other => {
-            let result_type = &invocation.types.result;
-            let absolute = integer(other)?.checked_abs();
-            let range = || SqlError::out_of_range(&result_type.to_string());
-            to_integer(absolute.ok_or_else(range)?, result_type)
-        }
+        other => pyralog_types::scalar::arithmetic::abs(other),
     }
 }
 

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use pyralog_types::size::datum_bytes;
-use pyralog_types::{
-    Date, Datum, DivisionError, Interval, Numeric, NumericOverflow, SqlError, SqlState, Time,
-    Timestamp,
+use pyralog_types::scalar::arithmetic::{self, integers};
+pub(super) use pyralog_types::scalar::arithmetic::{
+    datetime_range, division_by_zero, interval, numeric, quotient,
 };
+use pyralog_types::size::datum_bytes;
+use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::{Functions, array, json, pattern, text_datum, unexpected};
 use crate::expression::Comparison;
-use crate::expression::convert::{convert, integer as to_integer, to_i64};
+use crate::expression::convert::convert;
 use crate::expression::evaluate::Invocation;
 use crate::sql_type::SqlType;
 
@@ -22,14 +23,14 @@ pub(super) const FUNCTIONS: Functions = &[
     ("*", multiply),
     ("/", divide),
     ("%", modulo),
-    ("&", |invocation, arguments| {
-        bits(invocation, arguments, |one, two| one & two)
+    ("&", |_, arguments| {
+        integers(arguments, |one, two| Some(one & two))
     }),
-    ("|", |invocation, arguments| {
-        bits(invocation, arguments, |one, two| one | two)
+    ("|", |_, arguments| {
+        integers(arguments, |one, two| Some(one | two))
     }),
-    ("#", |invocation, arguments| {
-        bits(invocation, arguments, |one, two| one ^ two)
+    ("#", |_, arguments| {
+        integers(arguments, |one, two| Some(one ^ two))
     }),
     ("<<", shift_left),
     (">>", shift_right),
@@ -52,11 +53,6 @@ fn compare(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     Ok(Datum::Bool(comparison.holds(ordering)))
 }
 
-/// Returns the error of a division by zero.
-pub(super) fn division_by_zero() -> SqlError {
-    SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
-}
-
 fn overflow() -> SqlError {
     SqlError::new(SqlState::NUMERIC_RANGE, "value out of range: overflow")
 }
@@ -75,35 +71,6 @@ pub(super) fn checked_float(
         return Err(SqlError::new(SqlState::NUMERIC_RANGE, message));
     }
     Ok(result)
-}
-
-pub(super) fn numeric(result: Result<Numeric, NumericOverflow>) -> Outcome {
-    let result = result.map_err(|NumericOverflow| {
-        SqlError::new(SqlState::NUMERIC_RANGE, "value overflows numeric format")
-    });
-    result.map(Datum::Numeric)
-}
-
-pub(super) fn quotient(result: Result<Numeric, DivisionError>) -> Outcome {
-    match result {
-        Err(DivisionError::Zero) => Err(division_by_zero()),
-        Err(DivisionError::Overflow) => numeric(Err(NumericOverflow)),
-        Ok(result) => Ok(Datum::Numeric(result)),
-    }
-}
-
-/// Applies an operation to integers of any types.
-fn integers(
-    invocation: &Invocation<'_>,
-    arguments: &[Datum],
-    operation: impl Fn(i64, i64) -> Option<i64>,
-) -> Outcome {
-    let result_type = &invocation.types.result;
-    let one = to_i64(&arguments[0], result_type)?;
-    let two = to_i64(&arguments[1], result_type)?;
-    let result = operation(one, two);
-    let result = result.ok_or_else(|| SqlError::out_of_range(&result_type.to_string()))?;
-    to_integer(result, result_type)
 }
 
 /// Applies an operation to floating-point numbers of any types.
@@ -132,132 +99,43 @@ fn floats(
     })
 }
 
-pub(super) fn datetime_range(type_name: &str) -> SqlError {
-    let message = format!("{type_name} out of range");
-    SqlError::new(SqlState::DATETIME_OVERFLOW, message)
-}
-
-fn timestamp(result: Option<Timestamp>) -> Outcome {
-    let result = result.ok_or_else(|| datetime_range("timestamp"))?;
-    Ok(Datum::Timestamp(result))
-}
-
-pub(super) fn interval(result: Option<Interval>) -> Outcome {
-    let result = result.ok_or_else(|| datetime_range("interval"))?;
-    Ok(Datum::Interval(result))
-}
-
-fn date(result: Option<Date>) -> Outcome {
-    Ok(Datum::Date(result.ok_or_else(|| datetime_range("date"))?))
-}
-
-fn date_time(date: Date, time: Time) -> Outcome {
-    let sum = date.to_timestamp().and_then(|midnight| {
-        midnight.checked_add(Interval {
-            micros: time.get(),
-            ..Interval::ZERO
-        })
-    });
-    timestamp(sum)
-}
-
 fn add(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let zone = invocation.evaluator.environment.session.time_zone();
     match arguments {
-        [number] => Ok(number.clone()),
-        [Datum::Numeric(one), Datum::Numeric(two)] => numeric(one.add(two)),
         [one @ (Datum::Float4(_) | Datum::Float8(_)), two] => {
             floats(one, two, |one, two| one + two, false, false)
         }
-        [Datum::Date(day), Datum::Int4(days)] | [Datum::Int4(days), Datum::Date(day)] => {
-            date(day.add_days(*days))
-        }
-        [Datum::Date(date), Datum::Time(time)] | [Datum::Time(time), Datum::Date(date)] => {
-            date_time(*date, *time)
-        }
-        [Datum::Date(date), Datum::Interval(span)] | [Datum::Interval(span), Datum::Date(date)] => {
-            timestamp(date.to_timestamp().and_then(|time| time.checked_add(*span)))
-        }
-        [Datum::Timestamp(time), Datum::Interval(span)]
-        | [Datum::Interval(span), Datum::Timestamp(time)] => timestamp(time.checked_add(*span)),
         [Datum::Timestamptz(time), Datum::Interval(span)]
         | [Datum::Interval(span), Datum::Timestamptz(time)] => {
-            let sum = time.add_in(*span, zone);
-            Ok(Datum::Timestamptz(
-                sum.ok_or_else(|| datetime_range("timestamp"))?,
-            ))
+            let zone = invocation.evaluator.environment.session.time_zone();
+            time.add_in(*span, zone)
+                .map(Datum::Timestamptz)
+                .ok_or_else(|| datetime_range("timestamp"))
         }
-        [Datum::Time(time), Datum::Interval(span)] | [Datum::Interval(span), Datum::Time(time)] => {
-            Ok(Datum::Time(time.wrapping_add(*span)))
-        }
-        [Datum::Interval(one), Datum::Interval(two)] => interval(one.checked_add(*two)),
-        _ => integers(invocation, arguments, i64::checked_add),
+        _ => arithmetic::add(arguments),
     }
 }
 
 fn subtract(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     match arguments {
-        [number] => negate(invocation, number),
-        [Datum::Numeric(one), Datum::Numeric(two)] => numeric(one.subtract(two)),
+        [Datum::Float4(number)] => Ok(Datum::Float4(-number)),
+        [Datum::Float8(number)] => Ok(Datum::Float8(-number)),
         [one @ (Datum::Float4(_) | Datum::Float8(_)), two] => {
             floats(one, two, |one, two| one - two, false, false)
         }
-        [Datum::Date(day), Datum::Int4(_)] if !day.is_finite() => Ok(Datum::Date(*day)),
-        [Datum::Date(day), Datum::Int4(days)] => {
-            date(days.checked_neg().and_then(|days| day.add_days(days)))
-        }
-        [Datum::Date(one), Datum::Date(two)] => {
-            if !one.is_finite() || !two.is_finite() {
-                let message = "cannot subtract infinite dates";
-                return Err(SqlError::new(SqlState::DATETIME_OVERFLOW, message));
-            }
-            Ok(Datum::Int4(one.get().wrapping_sub(two.get())))
-        }
-        [Datum::Timestamp(one), Datum::Timestamp(two)]
-        | [Datum::Timestamptz(one), Datum::Timestamptz(two)] => {
-            if !one.is_finite() || !two.is_finite() {
-                let message = "cannot subtract infinite timestamps";
-                return Err(SqlError::new(SqlState::DATETIME_OVERFLOW, message));
-            }
-            interval(one.subtract(*two))
-        }
-        [Datum::Time(one), Datum::Time(two)] => Ok(Datum::Interval(Interval {
-            micros: one.get() - two.get(),
-            ..Interval::ZERO
-        })),
-        [Datum::Interval(one), Datum::Interval(two)] => interval(one.subtract(*two)),
-        [Datum::Time(time), Datum::Interval(span)] => {
-            Ok(Datum::Time(time.wrapping_add(Interval {
-                micros: -(span.micros % 86_400_000_000),
-                ..Interval::ZERO
-            })))
-        }
-        [time, Datum::Interval(span)] => {
-            let negative = span.negate().ok_or_else(|| datetime_range("interval"))?;
-            add(invocation, &[time.clone(), Datum::Interval(negative)])
+        [time @ Datum::Timestamptz(_), Datum::Interval(span)] => {
+            add(invocation, &[time.clone(), interval(span.negate())?])
         }
         [Datum::Jsonb(value), key] => json::remove(value, key),
-        _ => integers(invocation, arguments, i64::checked_sub),
+        _ => arithmetic::subtract(arguments),
     }
 }
 
-fn negate(invocation: &Invocation<'_>, number: &Datum) -> Outcome {
-    match number {
-        Datum::Numeric(number) => Ok(Datum::Numeric(number.negate())),
-        Datum::Float4(number) => Ok(Datum::Float4(-number)),
-        Datum::Float8(number) => Ok(Datum::Float8(-number)),
-        Datum::Interval(span) => interval(span.negate()),
-        integer => integers(
-            invocation,
-            &[integer.clone(), integer.clone()],
-            |number, _| number.checked_neg(),
-        ),
-    }
+pub(super) fn modulo(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+    arithmetic::modulo(arguments)
 }
 
-fn multiply(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+fn multiply(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     match arguments {
-        [Datum::Numeric(one), Datum::Numeric(two)] => numeric(one.multiply(two)),
         [Datum::Interval(span), Datum::Float8(factor)]
         | [Datum::Float8(factor), Datum::Interval(span)] => {
             interval(span.scale(|part| part * factor))
@@ -265,13 +143,12 @@ fn multiply(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         [one @ (Datum::Float4(_) | Datum::Float8(_)), two] => {
             floats(one, two, |one, two| one * two, true, false)
         }
-        _ => integers(invocation, arguments, i64::checked_mul),
+        _ => arithmetic::multiply(arguments),
     }
 }
 
-fn divide(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
+fn divide(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     match arguments {
-        [Datum::Numeric(one), Datum::Numeric(two)] => quotient(one.divide(two)),
         [Datum::Interval(_), Datum::Float8(0.0)] => Err(division_by_zero()),
         [Datum::Interval(span), Datum::Float8(divisor)] => {
             interval(span.scale(|part| part / divisor))
@@ -282,27 +159,8 @@ fn divide(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
             }
             floats(one, two, |one, two| one / two, false, true)
         }
-        [_, Datum::Int2(0) | Datum::Int4(0) | Datum::Int8(0)] => Err(division_by_zero()),
-        _ => integers(invocation, arguments, i64::checked_div),
+        _ => arithmetic::divide(arguments),
     }
-}
-
-pub(super) fn modulo(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    match arguments {
-        [Datum::Numeric(one), Datum::Numeric(two)] => quotient(one.remainder(two)),
-        [_, Datum::Int2(0) | Datum::Int4(0) | Datum::Int8(0)] => Err(division_by_zero()),
-        _ => integers(invocation, arguments, |one, two| {
-            Some(one.wrapping_rem(two))
-        }),
-    }
-}
-
-fn bits(
-    invocation: &Invocation<'_>,
-    arguments: &[Datum],
-    operation: impl Fn(i64, i64) -> i64,
-) -> Outcome {
-    integers(invocation, arguments, |one, two| Some(operation(one, two)))
 }
 
 /// Shifts by a number of bits, of which only as many count as the processor uses.

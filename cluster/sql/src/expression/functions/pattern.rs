@@ -1,13 +1,12 @@
 //! `LIKE`, `SIMILAR TO` and the operators of regular expressions.
 
+use pyralog_types::regex::Flags;
+use pyralog_types::scalar::string::{LikeMode, match_like};
 use pyralog_types::{Datum, SqlError, SqlState};
 
-use super::regex::{self, Flags};
+use super::regex;
 use super::{Functions, bytes, text, text_datum};
 use crate::expression::evaluate::Invocation;
-
-/// Steps of `LIKE` after which it asks whether the statement is canceled: about a millisecond.
-const STEPS_BETWEEN_CHECKS: u32 = 1 << 18;
 
 pub(super) const FUNCTIONS: Functions = &[
     ("~~", like),
@@ -76,86 +75,6 @@ fn like(invocation: &Invocation<'_>, arguments: &[Datum]) -> Result<Datum, SqlEr
     let check = || evaluator.environment.session.check_canceled();
     let is_match = match_like(subject, pattern, mode, &check)?;
     Ok(Datum::Bool(is_match != is_negated))
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LikeMode {
-    Bytes,
-    Text,
-    IgnoreCase,
-}
-
-/// Matches `LIKE`. After a difference, the last `%` takes one byte more, so the time is at most
-/// the product of both lengths. Calls `check` from time to time.
-fn match_like(
-    subject: &[u8],
-    pattern: &[u8],
-    mode: LikeMode,
-    check: &dyn Fn() -> Result<(), SqlError>,
-) -> Result<bool, SqlError> {
-    let is_insensitive = mode == LikeMode::IgnoreCase;
-    let is_character_start = |byte: u8| mode == LikeMode::Bytes || byte & 0xc0 != 0x80;
-    let (mut at, mut next) = (0, 0);
-    let mut retry = None;
-    let mut step_count = 0_u32;
-    loop {
-        step_count = step_count.wrapping_add(1);
-        if step_count.is_multiple_of(STEPS_BETWEEN_CHECKS) {
-            check()?;
-        }
-        let (literal, length) = match pattern.get(next) {
-            Some(b'%') => {
-                retry = Some((next + 1, at));
-                next += 1;
-                continue;
-            }
-            Some(b'_') if at < subject.len() => {
-                at += 1;
-                while subject
-                    .get(at)
-                    .is_some_and(|byte| !is_character_start(*byte))
-                {
-                    at += 1;
-                }
-                next += 1;
-                continue;
-            }
-            Some(_) if at == subject.len() => return Ok(false),
-            Some(b'\\') => {
-                let literal = pattern.get(next + 1).ok_or_else(|| {
-                    let message = "LIKE pattern must not end with escape character";
-                    SqlError::new(SqlState::ESCAPE_SEQUENCE, message)
-                })?;
-                (Some(*literal), 2)
-            }
-            Some(literal) => (Some(*literal), 1),
-            None if at == subject.len() => return Ok(true),
-            None => (None, 0),
-        };
-        let is_same = match (literal, subject.get(at)) {
-            (Some(literal), Some(byte)) if is_insensitive => literal.eq_ignore_ascii_case(byte),
-            (Some(literal), Some(byte)) => literal == *byte,
-            _ => false,
-        };
-        if is_same {
-            at += 1;
-            next += length;
-            continue;
-        }
-        match &mut retry {
-            Some((after, start)) if *start < subject.len() => {
-                *start += 1;
-                while subject
-                    .get(*start)
-                    .is_some_and(|byte| !is_character_start(*byte))
-                {
-                    *start += 1;
-                }
-                (next, at) = (*after, *start);
-            }
-            _ => return Ok(false),
-        }
-    }
 }
 
 pub(super) fn escape_character(escape: &str) -> Result<Option<char>, SqlError> {

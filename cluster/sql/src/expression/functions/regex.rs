@@ -1,27 +1,13 @@
-//! Regular expressions and their functions.
-//!
-//! Of the matches that begin first, PostgreSQL takes the longest, or the shortest if the first
-//! quantifier is lazy; groups follow similar rules. Libraries in the tradition of Perl choose other
-//! matches, so the engine is here: [`parse`] builds a [`tree`], [`automaton`] compiles it, and
-//! [`matcher`] runs it and charges each step.
-//!
-//! A search takes time in proportion to the lengths of text and pattern. Back references and
-//! lookaround are refused. Case and character classes are those of the collation `C`: ASCII.
-
-mod automaton;
-mod matcher;
-mod parse;
-mod tree;
+//! Functions of regular expressions.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use pyralog_types::regex::{Flags, Matcher, Regex, WorkMeter};
 use pyralog_types::size::datum_bytes;
-use pyralog_types::{Datum, SqlError, SqlState};
+use pyralog_types::{Datum, SqlError};
 
-use self::automaton::Regex;
-use self::matcher::Matcher;
 use super::{array, int4, integer, text, text_datum, to_usize};
 use crate::expression::evaluate::Invocation;
 
@@ -31,23 +17,6 @@ const SIZE_MAX: usize = 1 << 16;
 
 type Outcome = Result<Datum, SqlError>;
 
-/// Options of a regular expression.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "they do not depend on each other"
-)]
-pub(super) struct Flags {
-    is_case_insensitive: bool,
-    /// `.` does not match the end of a line.
-    has_lines: bool,
-    /// `^` and `$` match at each line.
-    has_line_anchors: bool,
-    is_extended: bool,
-    is_literal: bool,
-    is_global: bool,
-}
-
 /// Compiled expressions of a statement.
 #[derive(Debug, Default)]
 pub(crate) struct RegexCache {
@@ -55,67 +24,27 @@ pub(crate) struct RegexCache {
     size: usize,
 }
 
-impl Flags {
-    /// Returns the flags of the operators `~` and `~*`.
-    pub(super) fn of_operator(is_case_insensitive: bool) -> Self {
-        Self {
-            is_case_insensitive,
-            ..Self::default()
-        }
-    }
-
-    /// Applies a flag such as `i`. Returns whether it is known.
-    fn apply(&mut self, flag: char) -> Result<bool, SqlError> {
-        match flag {
-            'g' => self.is_global = true,
-            'i' => self.is_case_insensitive = true,
-            'c' => self.is_case_insensitive = false,
-            'n' | 'm' => (self.has_lines, self.has_line_anchors) = (true, true),
-            'p' => (self.has_lines, self.has_line_anchors) = (true, false),
-            's' => (self.has_lines, self.has_line_anchors) = (false, false),
-            'w' => (self.has_lines, self.has_line_anchors) = (false, true),
-            'x' => self.is_extended = true,
-            't' => self.is_extended = false,
-            'q' => self.is_literal = true,
-            'b' | 'e' => {
-                return Err(SqlError::unsupported(format!(
-                    "the regular expression option \"{flag}\""
-                )));
-            }
-            _ => return Ok(false),
-        }
-        Ok(true)
-    }
-
-    /// Parses an optional argument such as `gi`.
-    fn parse(invocation: &Invocation<'_>, argument: Option<&Datum>) -> Result<Self, SqlError> {
-        let mut flags = Self::default();
-        for flag in argument.map_or(Ok(""), text)?.chars() {
-            if !flags.apply(flag)? {
-                let message = format!("invalid regular expression option: \"{flag}\"");
-                return Err(SqlError::parameter(message));
-            }
-        }
-        let name = invocation.name;
-        if flags.is_global && !matches!(name, "regexp_matches" | "regexp_replace") {
-            let message = format!("{name}() does not support the \"global\" option");
+/// Parses an optional argument such as `gi`.
+fn parse_flags(invocation: &Invocation<'_>, argument: Option<&Datum>) -> Result<Flags, SqlError> {
+    let mut flags = Flags::default();
+    for flag in argument.map_or(Ok(""), text)?.chars() {
+        if !flags.apply(flag)? {
+            let message = format!("invalid regular expression option: \"{flag}\"");
             return Err(SqlError::parameter(message));
         }
-        Ok(flags)
     }
+    let name = invocation.name;
+    if flags.is_global && !matches!(name, "regexp_matches" | "regexp_replace") {
+        let message = format!("{name}() does not support the \"global\" option");
+        return Err(SqlError::parameter(message));
+    }
+    Ok(flags)
 }
 
-fn charge(invocation: &Invocation<'_>, units: usize) -> Result<(), SqlError> {
-    invocation.evaluator.charge(units)
-}
-
-fn invalid(reason: &str) -> SqlError {
-    let message = format!("invalid regular expression: {reason}");
-    SqlError::new(SqlState::REGULAR_EXPRESSION, message)
-}
-
-fn too_complex() -> SqlError {
-    invalid("regular expression is too complex")
+impl WorkMeter for Invocation<'_> {
+    fn charge(&self, units: usize) -> Result<(), SqlError> {
+        self.evaluator.charge(units)
+    }
 }
 
 /// Compiles a pattern, or finds it in the cache of the statement.
@@ -124,21 +53,15 @@ fn compile(
     pattern: &str,
     flags: Flags,
 ) -> Result<Arc<Regex>, SqlError> {
-    if pattern.len() > SIZE_MAX {
-        return Err(too_complex());
-    }
     let mut cache = invocation.evaluator.run.regexes.borrow_mut();
     let key = (pattern.to_owned(), flags);
     if let Some(found) = cache.entries.get(&key) {
         return Ok(Arc::clone(found));
     }
-    let compiled = Regex::compile(pattern, flags);
+    let compiled = Regex::compile(pattern, flags, SIZE_MAX);
     // A pattern may fail at its last edge.
-    let size = pattern.len()
-        + compiled
-            .as_ref()
-            .map_or(SIZE_MAX, |regex| regex.automaton.edge_count);
-    charge(invocation, size)?;
+    let size = pattern.len() + compiled.as_ref().map_or(SIZE_MAX, Regex::edge_count);
+    invocation.charge(size)?;
     let compiled = Arc::new(compiled?);
     if cache.size > SIZE_MAX {
         *cache = RegexCache::default();
@@ -160,7 +83,7 @@ pub(super) fn has_match(
 }
 
 pub(super) fn is_match(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    let flags = Flags::parse(invocation, arguments.get(2))?;
+    let flags = parse_flags(invocation, arguments.get(2))?;
     has_match(
         invocation,
         text(&arguments[0])?,
@@ -185,7 +108,7 @@ pub(super) fn all_matches(
     invocation: &Invocation<'_>,
     arguments: &[Datum],
 ) -> Result<Vec<Datum>, SqlError> {
-    let flags = Flags::parse(invocation, arguments.get(2))?;
+    let flags = parse_flags(invocation, arguments.get(2))?;
     let regex = compile(invocation, text(&arguments[1])?, flags)?;
     let subject = text(&arguments[0])?;
     let mut matcher = Matcher::new(&regex, subject, invocation);
@@ -256,7 +179,7 @@ fn start_byte(subject: &str, start: Option<&Datum>) -> Result<Option<usize>, Sql
 pub(super) fn count(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let subject = text(&arguments[0])?;
     let start = start_byte(subject, arguments.get(2))?;
-    let flags = Flags::parse(invocation, arguments.get(3))?;
+    let flags = parse_flags(invocation, arguments.get(3))?;
     let regex = compile(invocation, text(&arguments[1])?, flags)?;
     let mut matcher = Matcher::new(&regex, subject, invocation);
     matcher.position = start;
@@ -278,7 +201,7 @@ fn find_group(
     let start = start_byte(subject, arguments.get(2))?;
     let mut number = parameter(arguments.get(3), "n", 1)?;
     let group = parameter(arguments.get(flags_index + 1), "subexpr", 0)?;
-    let flags = Flags::parse(invocation, arguments.get(flags_index))?;
+    let flags = parse_flags(invocation, arguments.get(flags_index))?;
     let regex = compile(invocation, text(&arguments[1])?, flags)?;
     let mut matcher = Matcher::new(&regex, subject, invocation);
     matcher.position = start;
@@ -320,7 +243,7 @@ pub(super) fn replace(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outco
     };
     let (subject, replacement) = (text(&arguments[0])?, text(&arguments[2])?);
     let start = start_byte(subject, start)?;
-    let flags = Flags::parse(invocation, flags)?;
+    let flags = parse_flags(invocation, flags)?;
     // The number 0 stands for all matches.
     let number = match number {
         None => usize::from(!flags.is_global),
@@ -331,7 +254,7 @@ pub(super) fn replace(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outco
     matcher.position = start;
     let mut replaced = String::new();
     let mut append = |part: &str| -> Result<(), SqlError> {
-        charge(invocation, 1)?;
+        invocation.charge(1)?;
         invocation.check_bytes(replaced.len() + part.len())?;
         replaced.push_str(part);
         Ok(())
@@ -379,7 +302,7 @@ pub(super) fn split(
     invocation: &Invocation<'_>,
     arguments: &[Datum],
 ) -> Result<Vec<Datum>, SqlError> {
-    let flags = Flags::parse(invocation, arguments.get(2))?;
+    let flags = parse_flags(invocation, arguments.get(2))?;
     let regex = compile(invocation, text(&arguments[1])?, flags)?;
     let subject = text(&arguments[0])?;
     let mut matcher = Matcher::new(&regex, subject, invocation);

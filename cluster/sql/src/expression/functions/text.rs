@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use pyralog_types::scalar::string::{self, byte_at, find, negative_length};
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::{
-    Functions, array, bytes, int4, integer, is_null_spread, regex, text, text_datum, to_usize,
-    variadic,
+    Functions, array, bytes, integer, is_null_spread, regex, text, text_datum, to_usize, variadic,
 };
 use crate::expression::convert::convert;
 use crate::expression::evaluate::Invocation;
@@ -27,9 +27,9 @@ pub(super) const FUNCTIONS: Functions = &[
     ("btrim", trim),
     ("ltrim", trim),
     ("rtrim", trim),
-    ("char_length", length),
-    ("character_length", length),
-    ("length", length),
+    ("char_length", |_, arguments| string::length(arguments)),
+    ("character_length", |_, arguments| string::length(arguments)),
+    ("length", |_, arguments| string::length(arguments)),
     ("chr", character),
     ("concat", concat),
     ("concat_ws", concat),
@@ -51,27 +51,10 @@ pub(super) const FUNCTIONS: Functions = &[
                 .collect::<String>(),
         )
     }),
-    ("left", |_, arguments| {
-        let subject = text(&arguments[0])?;
-        text_datum(&subject[..signed_end(subject, integer(&arguments[1])?)])
-    }),
-    ("right", |_, arguments| {
-        let subject = text(&arguments[0])?;
-        let count = integer(&arguments[1])?;
-        let length = subject.chars().count();
-        let skipped = if count < 0 {
-            to_usize(count.saturating_neg())
-        } else {
-            length.saturating_sub(to_usize(count))
-        };
-        text_datum(&subject[byte_at(subject, skipped)..])
-    }),
-    ("lower", |_, arguments| {
-        text_datum(text(&arguments[0])?.to_ascii_lowercase())
-    }),
-    ("upper", |_, arguments| {
-        text_datum(text(&arguments[0])?.to_ascii_uppercase())
-    }),
+    ("left", |_, arguments| string::left(arguments)),
+    ("right", |_, arguments| string::right(arguments)),
+    ("lower", |_, arguments| string::lower(arguments)),
+    ("upper", |_, arguments| string::upper(arguments)),
     ("lpad", pad),
     ("rpad", pad),
     ("overlay", overlay),
@@ -144,24 +127,6 @@ pub(super) const FUNCTIONS: Functions = &[
     }),
 ];
 
-/// Returns the byte at which a character begins; the length if there are fewer.
-fn byte_at(subject: &str, character: usize) -> usize {
-    let found = subject.char_indices().nth(character);
-    found.map_or(subject.len(), |(byte, _)| byte)
-}
-
-/// Returns the end of the first `count` characters, or of all but the last `-count`.
-fn signed_end(subject: &str, count: i64) -> usize {
-    if count >= 0 {
-        return byte_at(subject, to_usize(count));
-    }
-    let length = subject.chars().count();
-    byte_at(
-        subject,
-        length.saturating_sub(to_usize(count.saturating_neg())),
-    )
-}
-
 fn trim(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     let (is_left, is_right) = match invocation.name {
         "ltrim" => (true, false),
@@ -188,38 +153,7 @@ fn trim(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
         }
         return Ok(Datum::Bytea(rest.into()));
     }
-    let mut rest = text(&arguments[0])?;
-    let removed = arguments.get(1).map_or(Ok(" "), text)?;
-    // Bitmap of the characters, up to the largest one.
-    let mut bits = vec![
-        0_u64;
-        removed
-            .chars()
-            .max()
-            .map_or(0, |last| last as usize / 64 + 1)
-    ];
-    for next in removed.chars() {
-        bits[next as usize / 64] |= 1 << (next as usize % 64);
-    }
-    let is_removed = |next: char| {
-        bits.get(next as usize / 64)
-            .is_some_and(|word| word >> (next as usize % 64) & 1 == 1)
-    };
-    if is_left {
-        rest = rest.trim_start_matches(is_removed);
-    }
-    if is_right {
-        rest = rest.trim_end_matches(is_removed);
-    }
-    text_datum(rest)
-}
-
-fn length(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
-    match arguments {
-        [Datum::Bytea(bytes)] => int4(bytes.len()),
-        [subject] => int4(text(subject)?.chars().count()),
-        _ => Err(SqlError::unsupported("length with an encoding")),
-    }
+    string::trim(arguments, is_left, is_right)
 }
 
 fn character(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
@@ -300,48 +234,11 @@ fn pad(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     })
 }
 
-fn find(subject: &Datum, part: &Datum) -> Outcome {
-    if let (Datum::Bytea(subject), Datum::Bytea(part)) = (subject, part) {
-        let found = memchr::memmem::find(subject, part);
-        return int4(found.map_or(0, |found| found + 1));
-    }
-    let subject = text(subject)?;
-    let found = subject.find(text(part)?);
-    int4(found.map_or(0, |byte| subject[..byte].chars().count() + 1))
-}
-
-fn negative_length() -> SqlError {
-    SqlError::new(SqlState::SUBSTRING, "negative substring length not allowed")
-}
-
-/// Returns the range of items from `start`, counted from 1, with a length.
-fn item_range(start: i64, length: Option<i64>) -> Result<std::ops::Range<usize>, SqlError> {
-    let end = match length {
-        Some(length) if length < 0 => return Err(negative_length()),
-        Some(length) => to_usize(start.saturating_add(length) - 1),
-        None => usize::MAX,
-    };
-    Ok(to_usize(start - 1).min(end)..end)
-}
-
 fn substring(invocation: &Invocation<'_>, arguments: &[Datum]) -> Outcome {
     if matches!(arguments[1], Datum::Text(_)) {
         return regex::substring(invocation, arguments);
     }
-    let length = arguments.get(2).map(integer).transpose()?;
-    let range = item_range(integer(&arguments[1])?, length)?;
-    match &arguments[0] {
-        Datum::Bytea(bytes) => {
-            let end = range.end.min(bytes.len());
-            Ok(Datum::Bytea(bytes[range.start.min(end)..end].into()))
-        }
-        subject => {
-            let subject = text(subject)?;
-            let start = byte_at(subject, range.start);
-            let rest = &subject[start..];
-            text_datum(&rest[..byte_at(rest, range.end - range.start)])
-        }
-    }
+    string::substring(arguments)
 }
 
 fn overlay(_: &Invocation<'_>, arguments: &[Datum]) -> Outcome {

@@ -118,7 +118,7 @@ impl Context<'_> {
         table: &Table,
         name: &str,
     ) -> Result<(Plan, ScopeRelation), SqlError> {
-        if self.binder.environment.catalog.is_shared {
+        if self.binder.environment.catalog.is_shared() {
             let hint = "Use AS OF HEIGHT, or pyralog_changes.";
             return Err(SqlError::unsupported("history in a shared database").with_hint(hint));
         }

@@ -110,6 +110,9 @@ impl Context<'_> {
         query: &Query,
         bind: impl FnOnce(Context<'_>) -> Result<BoundQuery, SqlError>,
     ) -> Result<BoundQuery, SqlError> {
+        if self.binder.is_shared_view && !query.locking.is_empty() {
+            return Err(pyralog_tables::unsupported("a view that locks rows"));
+        }
         let locking = Locking {
             clauses: &query.locking,
             ..self.locking

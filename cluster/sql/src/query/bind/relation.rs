@@ -130,8 +130,7 @@ impl Context<'_> {
         binder.as_of = as_of;
         binder.role = owner;
         binder.is_view = true;
-        binder.is_shared_definition =
-            environment.catalog.is_shared && view.id >= ObjectId::FIRST_USER;
+        binder.is_shared_view = environment.catalog.is_shared() && view.id >= ObjectId::FIRST_USER;
         binder.next_cte.set(self.binder.next_cte.get());
         binder.depth.set(self.binder.depth.get());
         binder.size.set(self.binder.size.get());

@@ -175,7 +175,7 @@ impl Past {
                 memory: evaluator.run.reserve()?,
             });
         }
-        let is_shared = environment.catalog.is_shared;
+        let is_shared = environment.catalog.is_shared();
         let version = match &point {
             _ if is_shared => find_height(history, &point)?,
             Datum::Int8(number) => find_version(history, *number)?,

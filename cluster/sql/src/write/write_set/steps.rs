@@ -1,26 +1,28 @@
 //! Order of the definitions and row changes of a transaction in a shared database.
 //!
-//! The chain repeats each definition from its text, so the rows that a definition has written stay out of
-//! the command. The undo log tells them from the others.
+//! The rows that a definition has written belong to its step of the command. The undo log tells them from the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pyralog_primitives::LeafIndex;
+use pyralog_tables::form::Change;
+use pyralog_tables::table_of;
 use pyralog_types::command::ErasedContent;
 
 use super::temporary::is_temporary;
 use super::{Savepoint, Undo, WriteSet};
 use crate::catalog::Catalog;
-use crate::shared::Definition;
 
 /// Definition with the row changes between the previous one and it.
 #[derive(Debug)]
-pub(super) struct LoggedDefinition {
-    rows: Vec<ChangedRow>,
+pub(crate) struct LoggedDefinition {
+    pub(crate) earlier_rows: Vec<ChangedRow>,
     /// Catalogue under which these rows have changed.
-    catalog: Catalog,
-    definition: Definition,
+    pub(crate) earlier_catalog: Catalog,
+    pub(crate) changes: Vec<Change>,
+    /// Rows of the tables that the definition has filled or rewritten.
+    pub(crate) rows: Vec<ChangedRow>,
     end: Savepoint,
 }
 
@@ -39,13 +41,6 @@ pub(crate) struct ChangedRow {
     pub(crate) has_erasure: bool,
 }
 
-/// Row changes, and the definition after them.
-pub(crate) struct Segment<'a> {
-    pub(crate) rows: &'a [ChangedRow],
-    pub(crate) catalog: &'a Catalog,
-    pub(crate) definition: Option<&'a Definition>,
-}
-
 impl WriteSet {
     /// Returns the number of definitions that the transaction sends to the chain.
     pub fn definition_count(&self) -> usize {
@@ -54,9 +49,16 @@ impl WriteSet {
 
     /// Returns the rows that have changed since the last definition, sorted by key.
     pub(crate) fn rows_since_definition(&self) -> Vec<ChangedRow> {
-        let start = self.definitions.last().map_or(0, |last| last.end.0);
+        self.rows_since(
+            self.definitions
+                .last()
+                .map_or(Savepoint::START, |last| last.end),
+        )
+    }
+
+    fn rows_since(&self, start: Savepoint) -> Vec<ChangedRow> {
         let mut first_changes = BTreeMap::new();
-        for undo in &self.undo_log[start..] {
+        for undo in &self.undo_log[start.0..] {
             if let Undo::Row(key, previous) = undo
                 && !is_temporary(key)
             {
@@ -92,29 +94,31 @@ impl WriteSet {
         undos.any(|undo| matches!(undo, Undo::Row(key, _) if !is_temporary(key)))
     }
 
-    /// Logs the definition that has just run, with the rows and the catalogue before it.
+    /// Logs the definition that has run since a savepoint, with the rows and the catalogue before it.
     pub(crate) fn log_definition(
         &mut self,
-        rows: Vec<ChangedRow>,
+        earlier_rows: Vec<ChangedRow>,
+        earlier_catalog: Catalog,
+        changes: Vec<Change>,
+        start: Savepoint,
         catalog: Catalog,
-        definition: Definition,
     ) {
+        let mut rows = self.rows_since(start);
+        rows.retain(|row| table_of(&row.key).is_some_and(|table| catalog.table(table).is_some()));
+        self.catalog = Some(Arc::new(catalog));
         self.undo_log.push(Undo::Definition);
         let end = self.savepoint();
         self.definitions.push(Arc::new(LoggedDefinition {
+            earlier_rows,
+            earlier_catalog,
+            changes,
             rows,
-            catalog,
-            definition,
             end,
         }));
     }
 
-    /// Iterates over the logged definitions.
-    pub(crate) fn segments(&self) -> impl Iterator<Item = Segment<'_>> {
-        self.definitions.iter().map(|logged| Segment {
-            rows: &logged.rows,
-            catalog: &logged.catalog,
-            definition: Some(&logged.definition),
-        })
+    /// Returns the logged definitions.
+    pub(crate) fn definitions(&self) -> &[Arc<LoggedDefinition>] {
+        &self.definitions
     }
 }

@@ -190,8 +190,8 @@ bench-pgbench: ## run pgbench here and on PostgreSQL 15, alternately
 
 .PHONY: bench-tables
 bench-tables: ## in a release build: replay the recorded chains, and search for the worst inputs of shared databases
-	scripts/cargo test --locked --release -p pyralog-chain --test ledger -- --include-ignored --nocapture --test-threads 1 \
-	  replay:: golden_results worst_inputs
+	scripts/cargo test --locked --release -p pyralog-chain --test ledger --config=profile.release.package.pyralog-{sql,parser,prover}.opt-level=0 \
+	  -- --include-ignored --nocapture --test-threads 1 replay:: golden_results worst_inputs
 
 .PHONY: bench-cluster
 bench-cluster: ## measure durable writes of three members, and compare them with etcd (needs Go)

@@ -72,7 +72,7 @@ pub(crate) use sql::RunSql;
 pub(crate) use stake::StakeCommand;
 pub(crate) use storage::StorageCommand;
 pub(crate) use timelock::TimelockCommand;
-pub(crate) use transactions::{Document, SendOptions, TxCommand, WaitTransaction};
+pub(crate) use transactions::{Document, SendOptions, SendSql, TxCommand, WaitTransaction};
 pub(crate) use validator::{ExportGuard, GuardCommand, ImportGuard, ShowGuard, ValidatorCommand};
 
 use crate::zk::ZkCommand;

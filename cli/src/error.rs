@@ -54,6 +54,8 @@ pub(crate) enum CliError {
     UnreadableCommand(String),
     #[error("the command of the node differs from --expect; nothing was signed")]
     UnexpectedCommand,
+    #[error("{0} has no row with this key; prove that with --absent")]
+    NoSharedRow(String),
     #[error("the primary key of {table} has {count} columns; pass a value for each")]
     KeyLength { table: String, count: usize },
     #[error("the name '{0}' is too long for the name of its account key; use a shorter one")]

@@ -71,6 +71,7 @@ impl CommandError for CliError {
             | Self::Password(_)
             | Self::PasswordsDiffer
             | Self::UnexpectedCommand
+            | Self::NoSharedRow(_)
             | Self::Mnemonic(_)
             | Self::Unlock { .. }
             | Self::OutOfMemory(_)

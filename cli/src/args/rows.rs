@@ -8,6 +8,7 @@ use pyralog_primitives::LeafCount;
 use pyralog_client::ServerUrl;
 
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct ProveRow {
     /// Table, such as accounts or sales.orders; in a shared database, DATABASE.TABLE
     pub(crate) table: String,

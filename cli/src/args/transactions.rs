@@ -109,24 +109,11 @@ Example:
     },
     /// Run SQL statements in a shared database as one transaction, signed with your key
     #[command(after_help = sends!("\
-The node computes the changes of the statements, so use a node that you trust.
+The node computes the changes of the statements; they are shown as SQL.
 
 Example:
   pyralog tx sql freight \"DELETE FROM handovers\" --from alice --wait"))]
-    Sql {
-        /// Shared database
-        database: Name,
-        /// Statements, separated by semicolons
-        statements: String,
-        /// Sign only if the command prints as this SQL, which --dry-run shows after "signs:"
-        #[arg(long, value_name = "SQL")]
-        expect: Option<String>,
-        /// SQL server of the node [default: PGHOST and PGPORT, else the node that started last]
-        #[arg(long, value_name = "URL")]
-        url: Option<pyralog_client::ServerUrl>,
-        #[command(flatten)]
-        sending: SendOptions,
-    },
+    Sql(SendSql),
     /// Have the chain verify a proof, and record its claim
     #[command(after_help = sends!("\
 `pyralog query statements` lists the statements. The claim is recorded under the
@@ -161,6 +148,22 @@ Examples:
   pyralog tx wait 5f0c…9a
   pyralog tx wait 5f0c…9a --provable --timeout 5m")]
     Wait(WaitTransaction),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SendSql {
+    /// Shared database
+    pub(crate) database: Name,
+    /// Statements, separated by semicolons
+    pub(crate) statements: String,
+    /// Sign only if the command prints as this SQL, which --dry-run shows after "signs:"
+    #[arg(long, value_name = "SQL")]
+    pub(crate) expect: Option<String>,
+    /// SQL server of the node [default: PGHOST and PGPORT, else the node that started last]
+    #[arg(long, value_name = "URL")]
+    pub(crate) url: Option<pyralog_client::ServerUrl>,
+    #[command(flatten)]
+    pub(crate) sending: SendOptions,
 }
 
 #[derive(Debug, Args)]

@@ -138,10 +138,8 @@ pub(super) async fn query_proof(
             conditions.join(" AND ")
         )
     };
-    let proof =
-        single(table.client.query(&prove).await?).ok_or_else(|| pyralog_sdk::Error::NoSuchRow {
-            table: args.table.clone(),
-        })?;
+    let proof = single(table.client.query(&prove).await?)
+        .ok_or_else(|| CliError::NoSharedRow(args.table.clone()))?;
     let proof = proof
         .strip_prefix("\\x")
         .and_then(|hex| decode_hex(hex).ok());
@@ -185,8 +183,11 @@ pub(super) fn prepare_action(
     });
     let (command, compute, catalog) = parsed.ok_or(CliError::UnexpectedSqlResponse)?;
     let statements = print_command(&command, &catalog)
-        .map_err(|reason| CliError::UnreadableCommand(sanitize(reason.message()).to_string()))?;
-    for statement in statements.lines() {
+        .map_err(|reason| CliError::UnreadableCommand(sanitize(reason.message())))?;
+    for statement in statements
+        .lines()
+        .chain(statements.is_empty().then_some("no changes"))
+    {
         context.console.info(format_args!("signs: {statement}"));
     }
     if expected.is_some_and(|expected| expected.trim() != statements) {
@@ -212,6 +213,14 @@ fn print_command(command: &[u8], catalog: &[u8]) -> Result<String, SqlError> {
             "it is not a commit for the catalogue that the node has sent",
         )),
     }
+}
+
+/// Quotes unusual parts of `schema.table`, so that it cannot pass for another table.
+fn quoted_table(name: &str) -> String {
+    name.splitn(2, '.')
+        .map(quoted_name)
+        .collect::<Vec<_>>()
+        .join(".")
 }
 
 /// Content of a proof file of an absent key, for JSON output.
@@ -281,7 +290,7 @@ pub(super) fn verify_absence(
             "table",
             &format!(
                 "{} of the shared database {}",
-                sanitize(&view.table),
+                quoted_table(&view.table),
                 view.database
             ),
         ),
@@ -382,7 +391,7 @@ pub(super) fn verify(
         .collect();
     let table = format!(
         "{} of the shared database {}",
-        sanitize(&view.table),
+        quoted_table(&view.table),
         view.database
     );
     let parts = [

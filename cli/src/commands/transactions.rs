@@ -16,13 +16,12 @@ use serde::Serialize;
 
 use super::json_file;
 use crate::account_ref::AccountRef;
-use crate::args::{SendOptions, TxCommand, WaitTransaction};
+use crate::args::{SendOptions, SendSql, TxCommand, WaitTransaction};
 use crate::context::Context;
 use crate::describe::{receipt_rows, status_rows};
 use crate::error::CliError;
 use crate::payload::PayloadSource;
 use crate::sending::{Network, Signer, wait};
-use pyralog_client::ServerUrl;
 use pyralog_sdk::NodeClient;
 use pyralog_sdk::sending::{
     Draft, SendError, TransactionRequest, WaitOptions, check_outcome, submit,
@@ -94,20 +93,7 @@ pub(super) fn run(verb: &TxCommand, context: &Context<'_>) -> Result<(), CliErro
             send(Action::Abci { transaction }, None, sending, context)
         }
         TxCommand::PublishKey { database, sending } => publish_key(database, sending, context),
-        TxCommand::Sql {
-            database,
-            statements,
-            expect,
-            url,
-            sending,
-        } => send_sql(
-            database,
-            statements,
-            expect.as_deref(),
-            url.as_ref(),
-            sending,
-            context,
-        ),
+        TxCommand::Sql(args) => send_sql(args, context),
         TxCommand::Notarize(args) => {
             args.document.check_stdin(args.sending.password_file())?;
             let digest = args.document.digest()?;
@@ -323,19 +309,19 @@ fn publish_key(
     send_with_compute(vec![action], COMPUTE, None, Some(key), sending, context)
 }
 
-fn send_sql(
-    database: &Name,
-    statements: &str,
-    expected: Option<&str>,
-    url: Option<&ServerUrl>,
-    sending: &SendOptions,
-    context: &Context<'_>,
-) -> Result<(), CliError> {
+fn send_sql(args: &SendSql, context: &Context<'_>) -> Result<(), CliError> {
+    let sending = &args.sending;
     let account = Signer::find(&sending.from, || context.keyring())?
         .public_key()
         .address();
-    let (action, compute) =
-        super::shared::prepare_action(database, statements, expected, url, account, context)?;
+    let (action, compute) = super::shared::prepare_action(
+        &args.database,
+        &args.statements,
+        args.expect.as_deref(),
+        args.url.as_ref(),
+        account,
+        context,
+    )?;
     send_with_compute(vec![action], compute, None, None, sending, context)
 }
 

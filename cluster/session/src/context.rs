@@ -575,6 +575,19 @@ impl pyralog_sql::Session for Context<'_> {
         memory.grow(bytes)
     }
 
+    fn plan_bytes(&self) -> usize {
+        self.binding_memory
+            .borrow()
+            .as_ref()
+            .map_or(0, PoolShare::bytes)
+    }
+
+    fn truncate_plan(&self, bytes: usize) {
+        if let Some(memory) = &mut *self.binding_memory.borrow_mut() {
+            memory.shrink(memory.bytes().saturating_sub(bytes));
+        }
+    }
+
     fn memory_pool(&self) -> Option<&MemoryPool> {
         Some(&self.client.memory)
     }

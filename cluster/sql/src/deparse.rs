@@ -29,7 +29,7 @@ use self::print::Printer;
 use crate::catalog::{SearchPath, Table, View};
 use crate::expression::bind::Binder;
 use crate::query::{Context, Locking, Scope, table_columns};
-use crate::session::Environment;
+use crate::session::{Environment, ScratchPlans};
 use crate::stack::with_depth;
 
 /// Returns an expression of a table as `pg_get_expr` does. `is_pretty` leaves out parentheses that
@@ -40,6 +40,7 @@ pub fn deparse_expression(
     is_pretty: bool,
     environment: &Environment<'_>,
 ) -> String {
+    let _scratch = ScratchPlans::new(environment.session);
     let deparsed = parse_expression(text).and_then(|expr| {
         with_depth(expr.depth(), || {
             let node = analyze_expression(&expr, table, environment)?;
@@ -92,6 +93,7 @@ pub fn deparse_view(
     wrap_column: usize,
     environment: &Environment<'_>,
 ) -> String {
+    let _scratch = ScratchPlans::new(environment.session);
     let deparsed = parse_query(&view.query).and_then(|query| {
         with_depth(query.depth(), || {
             let query = analyze_view(view, &query, environment)?;

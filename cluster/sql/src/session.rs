@@ -204,9 +204,32 @@ pub trait Session {
         Ok(())
     }
 
+    /// Returns the memory that [`Self::reserve_plan`] has reserved.
+    fn plan_bytes(&self) -> usize {
+        0
+    }
+
+    /// Releases all of that memory but this much.
+    fn truncate_plan(&self, _bytes: usize) {}
+
     /// Counts the work of binding a view or an expression of the catalogue. An error ends the statement.
     fn charge_binding(&self, _text: &str) -> Result<(), SqlError> {
         Ok(())
+    }
+}
+
+/// Releases, when it is dropped, the memory of the plans that were bound since its creation.
+pub(crate) struct ScratchPlans<'a>(&'a dyn Session, usize);
+
+impl<'a> ScratchPlans<'a> {
+    pub(crate) fn new(session: &'a dyn Session) -> Self {
+        Self(session, session.plan_bytes())
+    }
+}
+
+impl Drop for ScratchPlans<'_> {
+    fn drop(&mut self) {
+        self.0.truncate_plan(self.1);
     }
 }
 

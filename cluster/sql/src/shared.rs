@@ -23,7 +23,7 @@ mod print;
 mod storage;
 
 use pyralog_tables::unsupported;
-use pyralog_types::SqlError;
+use pyralog_types::{SqlError, SqlState};
 
 pub use self::build::{build_commit, build_create};
 pub(crate) use self::compile::define;
@@ -32,7 +32,36 @@ pub use self::load::load_shared_catalog;
 pub use self::memory::MemoryDatabase;
 pub use self::print::{print_expression, print_steps};
 pub use self::storage::SharedStorage;
+use crate::catalog::{Catalog, ObjectId, View};
 use crate::expression::signature::{Function, Volatility};
+
+/// Reports whether another member may have written the query of a view.
+pub(crate) fn is_shared_view(view: &View, catalog: &Catalog) -> bool {
+    catalog.is_shared() && view.id >= ObjectId::FIRST_USER && !view.id.is_temporary()
+}
+
+/// Checks a relation that a view reads. Its owner must not make others decrypt what it cannot read itself.
+pub(crate) fn check_view_source(
+    view: &View,
+    relation: ObjectId,
+    catalog: &Catalog,
+) -> Result<(), SqlError> {
+    let owner = catalog.access(view.id).owner;
+    match catalog.table(relation) {
+        Some(table)
+            if catalog
+                .private_columns(table)
+                .any(|(_, readers)| !catalog.has_privileges_of(owner, readers)) =>
+        {
+            let message = format!(
+                "the owner of view \"{}\" may not read the private columns of table \"{}\"",
+                view.name, table.name
+            );
+            Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
+        }
+        _ => Ok(()),
+    }
+}
 
 /// Checks a function in a view. Other members call it with their own rights and keys.
 pub(crate) fn check_view_function(function: &Function) -> Result<(), SqlError> {

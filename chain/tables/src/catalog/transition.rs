@@ -1,6 +1,6 @@
 //! Rules that relate a catalogue to the one before it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
 use pyralog_types::{ObjectId, SqlError};
@@ -24,6 +24,19 @@ impl CompiledCatalog {
         ensure(
             changes.is_sorted_by(|one, next| one.key < next.key),
             "the keys of changes must ascend",
+        )?;
+        // A swap would print like a rename and its reversal.
+        let names = changes.iter().filter_map(|change| {
+            self.objects
+                .get(&change.key)?
+                .name()
+                .zip(change.object.as_ref()?.name())
+        });
+        let (old_names, new_names): (BTreeSet<_>, BTreeSet<_>) =
+            names.filter(|(old, new)| old != new).unzip();
+        ensure(
+            old_names.is_disjoint(&new_names),
+            "a name must not move to another object",
         )?;
         let (mut objects, mut next_id) = (self.objects.clone(), self.next_id);
         for Change { key, object } in changes {

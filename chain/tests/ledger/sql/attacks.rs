@@ -2,7 +2,7 @@
 
 use pyralog_chain::ActionError;
 use pyralog_tables::Step;
-use pyralog_tables::form::{Expression, Function, Node, Object, Type};
+use pyralog_tables::form::{Change, Expression, Function, Node, Object, Part, Type};
 
 use super::database::{Network, check, define};
 
@@ -93,6 +93,23 @@ fn hostile_view_fails_only_its_readers() {
                 .unwrap();
         }
     }
+}
+
+#[test]
+fn columns_cannot_swap_their_names() {
+    let mut network = Network::new(LONG_ROW);
+    let (catalog, table) = (network.database.catalog(), network.database.id("t"));
+    let swap = [1, 2].map(|position| {
+        Change::put(
+            table,
+            Part::Column(3 - position),
+            Object::Column(catalog.column(table, position).unwrap().clone()),
+        )
+    });
+    assert_eq!(
+        network.commit(vec![define(swap.into())]),
+        Err(ActionError::InvalidSqlCommand)
+    );
 }
 
 #[test]

@@ -36,6 +36,11 @@ fn compile(database: &Database, text: &str) -> Result<Expression, SqlError> {
     )
 }
 
+/// Reports whether an error is caused by a value. `NaN` as an integer has another class.
+pub(super) fn is_data_exception(error: &SqlError) -> bool {
+    error.state().code().starts_with("22") || error.message().starts_with("cannot convert")
+}
+
 fn is_same(one: &Result<Datum, SqlError>, two: &Result<Datum, SqlError>) -> bool {
     match (one, two) {
         (Ok(one), Ok(two)) => one.is_identical(two),
@@ -92,12 +97,9 @@ fn random_expressions_have_the_results_of_the_sql_engine() {
                 .map(|rows| rows[0][0].clone());
             let found = compile(&database, &text).and_then(|compiled| evaluate(&compiled));
             // The engine folds constants first, so it can meet other data exceptions than the original does.
-            let has_exception = [&direct, &expected].iter().any(|result| {
-                result.as_ref().is_err_and(|error| {
-                    error.state().code().starts_with("22")
-                        || error.message().starts_with("cannot convert")
-                })
-            });
+            let has_exception = [&direct, &expected]
+                .iter()
+                .any(|result| result.as_ref().is_err_and(is_data_exception));
             if !(is_same(&found, &expected) && (has_exception || is_same(&direct, &expected))) {
                 let [expected, found, direct] = [expected, found, direct]
                     .map(|result| result.map_err(|error| error.to_string()));

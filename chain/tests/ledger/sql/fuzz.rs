@@ -15,6 +15,7 @@ use pyralog_types::SqlState;
 
 use super::costs::{cpu_seconds, large_value};
 use super::database::{Database, Network, OWNER, cell, check, define, name_of};
+use super::expressions::is_data_exception;
 use super::generate::{ALL_TYPES, Generator, columns};
 
 const RELATED: &str = "create role clerk; create schema yard; grant all on schema yard, public to public;
@@ -288,7 +289,7 @@ fn check_constraints(database: &Database) {
         match database.query(&query) {
             Ok(rows) => assert!(rows.is_empty(), "{query}"),
             // The engine evaluates constants even if no row needs them.
-            Err(error) => assert!(error.state().code().starts_with("22"), "{query}: {error}"),
+            Err(error) => assert!(is_data_exception(&error), "{error}: {query}"),
         }
     }
 }

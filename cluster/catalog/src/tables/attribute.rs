@@ -8,6 +8,7 @@ use pyralog_sql::catalog::{
     Catalog, Column, Generation, IndexTerm, ObjectId, Relation, Table, View,
 };
 use pyralog_sql::ddl::{index_column_names, typed_default};
+use pyralog_sql::expression::quote_identifier;
 use pyralog_sql::query::{ResultColumn, prepare_view};
 use pyralog_sql::{Environment, SqlType, TypeModifier};
 use pyralog_types::{ColumnType, Datum, SqlError};
@@ -199,7 +200,7 @@ impl Attributes {
             Attribute {
                 modifier: TypeModifier::of(&column.column_type),
                 is_not_null: !column.is_nullable,
-                has_default: default_text(column).is_some(),
+                has_default: default_text(table, column, catalog).is_some(),
                 identity,
                 generated,
                 ..attribute
@@ -315,10 +316,27 @@ pub(super) fn attributes(environment: &Environment<'_>) -> Result<Vec<Row>, SqlE
 }
 
 /// Returns the text of the default, or of the expression of a generated column.
-pub(super) fn default_text(column: &Column) -> Option<&str> {
-    match &column.generation {
-        Some(Generation::Stored(text)) => Some(text),
-        _ => column.default.as_deref(),
+///
+/// A private column has `NULL PRIVATE TO role`. So `\d` shows its readers, and restoring a dump cannot publish its values.
+pub(super) fn default_text<'a>(
+    table: &Table,
+    column: &'a Column,
+    catalog: &'a Catalog,
+) -> Option<Cow<'a, str>> {
+    let mut private = catalog.private_columns(table);
+    match (
+        &column.generation,
+        private.find(|(position, _)| table.columns[position.to_index()].name == column.name),
+    ) {
+        (_, Some((_, role))) => Some(
+            format!(
+                "NULL PRIVATE TO {}",
+                quote_identifier(&catalog.role_name(role))
+            )
+            .into(),
+        ),
+        (Some(Generation::Stored(text)), _) => Some(text.into()),
+        _ => typed_default(column, catalog),
     }
 }
 
@@ -328,10 +346,7 @@ pub(super) fn defaults(environment: &Environment<'_>) -> Result<Vec<Row>, SqlErr
     let mut rows = Vec::new();
     for table in tables(environment.catalog) {
         for (number, column) in (1..).zip(&table.columns) {
-            let default = match &column.generation {
-                Some(Generation::Stored(text)) => Some(Cow::Borrowed(text.as_str())),
-                _ => typed_default(column, environment.catalog),
-            };
+            let default = default_text(table, column, environment.catalog);
             if let Some(default) = default.filter(|_| !column.is_dropped) {
                 let own = i64::try_from(rows.len() + 1).unwrap_or(i64::MAX);
                 rows.push(template.row([

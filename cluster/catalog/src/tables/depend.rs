@@ -77,7 +77,7 @@ impl Dependencies<'_> {
             {
                 self.push(&own, &Part("pg_type", id(found), 0), "n");
             }
-            if let Some(text) = default_text(column) {
+            if let Some(text) = default_text(table, column, self.catalog).as_deref() {
                 self.default_count += 1;
                 let default = Part("pg_attrdef", Datum::Int8(self.default_count), 0);
                 let is_generated = matches!(column.generation, Some(Generation::Stored(_)));

@@ -181,9 +181,9 @@ pub(super) async fn send(
         Submitted::Applied(Outcome::Voted { count, needed }) => {
             let message = format!("the change needs the votes of {needed} owners, and has {count}");
             Err(SqlError::new(SqlState::NOT_IN_PREREQUISITE_STATE, message)
-                .with_detail("Your vote is recorded. Nothing else has changed.")
+                .with_detail("Your vote is recorded, and replaces any earlier one of yours. Nothing else has changed.")
                 .with_hint(
-                    "Other owners read it in pyralog_members, and vote with approve_vote(vote_id).",
+                    "Other owners read it in pyralog_members, and vote with approve_vote(vote_id). Send a migration as one transaction.",
                 ))
         }
         Submitted::Failed => Err(serialization_failure("concurrent update")),
@@ -330,7 +330,7 @@ impl ClientSession {
         }
         let (database, catalog) = (&self.client.database, self.latest_catalog()?);
         let Some(shared) = database.shared_databases() else {
-            let hint = "Connect to the local database of a node; a server without a chain has no shared databases.";
+            let hint = "Connect to the database \"pyralog\" of a node; a server without a chain has no shared databases.";
             return Err(SqlError::unsupported("CREATE DATABASE here")
                 .with_hint(hint)
                 .into());

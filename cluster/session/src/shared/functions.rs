@@ -168,7 +168,8 @@ impl Context<'_> {
         if columns.is_empty() {
             return Err(SqlError::unsupported(
                 "proving absence in a table whose rows are not stored by a primary key",
-            ));
+            )
+            .with_hint("Copy the rows to a table whose CREATE TABLE has the primary key."));
         }
         if columns.len() != values.len() || values.iter().any(Datum::is_null) {
             return Err(SqlError::parameter(format!(

@@ -190,3 +190,33 @@ async fn edge_cases_have_the_answers_of_postgres() {
     }
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn views_that_would_print_as_gigabytes_print_as_stored() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path()).await;
+    let client = server.connect().await;
+    let nested = format!(
+        "{}SELECT 1{}",
+        "SELECT (".repeat(30),
+        ") GROUP BY 1 ORDER BY 1".repeat(30)
+    );
+    for query in [
+        nested,
+        format!("SELECT '{{{}1}}'::numeric[]", "1e131071,".repeat(7_000)),
+    ] {
+        rows(
+            &client,
+            &format!("DROP VIEW IF EXISTS v; CREATE VIEW v AS {query}"),
+        )
+        .await
+        .unwrap();
+        assert_eq!(
+            rows(&client, "SELECT length(pg_get_viewdef('v')) < 100000")
+                .await
+                .unwrap(),
+            "t"
+        );
+    }
+    server.stop().await;
+}

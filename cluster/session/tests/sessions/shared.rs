@@ -173,6 +173,7 @@ async fn features_without_a_deterministic_result_are_refused() {
         "create user ann password 'x'",
         "erase from t where id = 1",
         "select anchor()",
+        "create view v as table pg_settings",
         "create database other with (shared)",
     ] {
         assert_eq!(failure(&client, text).await, "0A000", "{text}");
@@ -279,4 +280,21 @@ async fn sequence_cannot_change_under_the_numbers_of_its_transaction() {
     let (_dir, _servers, [client, ..]) = start("create sequence s").await;
     let change = "alter sequence s increment 10; select nextval('s'), nextval('s'); alter sequence s increment 1";
     assert_eq!(failure(&client, change).await, "0A000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn definition_that_a_dump_reads_keeps_a_column_private() {
+    let (_dir, _servers, [owner, other, _]) =
+        start("create table t (a numeric private to m1)").await;
+    let defaults = "select pg_get_expr(adbin, adrelid) from pg_attrdef join pg_attribute on attrelid = adrelid and atthasdef";
+    let default = rows(&other, defaults).await.unwrap();
+    rows(
+        &owner,
+        &format!("drop table t; create table u (a numeric default {default} not null)"),
+    )
+    .await
+    .unwrap();
+    assert_eq!(rows(&other, defaults).await.unwrap(), "NULL PRIVATE TO m1");
+    let sizes = "select count(*), count(pg_database_size(datname)) from pg_database where has_database_privilege(datname, 'connect')";
+    assert_eq!(rows(&other, sizes).await.unwrap(), "2|1");
 }

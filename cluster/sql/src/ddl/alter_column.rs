@@ -353,7 +353,7 @@ impl Change<'_> {
             without.put_relation(view.into())?;
         }
         without.put_relation(changed)?;
-        let views = self.views_without(&without);
+        let views = self.views_without(&without, &[]);
         if let Some(view) = views.first() {
             let message = "cannot alter type of a column used by a view or rule";
             let detail = format!(

@@ -176,7 +176,7 @@ impl Change<'_> {
         for table in self.tables() {
             TableRules::new(table, &environment)?;
         }
-        self.broken_views()
+        self.broken_views(&[])
             .iter()
             .try_for_each(|view| prepare_view(view, &environment).map(|_| ()))
     }

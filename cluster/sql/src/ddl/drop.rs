@@ -452,7 +452,12 @@ index.predicate.iter().any(|text| texts.contains(text)) || index.columns.iter().
         owner: &str,
         dependents: &mut Dependents,
     ) -> Result<(), SqlError> {
-        let broken = self.broken_views();
+        // Owners must be able to drop the views of a hostile member without binding them.
+        let broken = self.broken_views(if self.catalog.is_shared() {
+            &dependents.named
+        } else {
+            &[]
+        });
         let describe = |view: &Arc<View>| self.describe(&Relation::View(Arc::clone(view)));
         let owners = broken.iter().map(|view| {
             let mut others = broken.iter().filter(|other| other.id != view.id);

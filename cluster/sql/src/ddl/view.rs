@@ -203,9 +203,9 @@ impl Change<'_> {
     }
 
     /// Returns the views whose queries the change has made invalid.
-    pub(super) fn broken_views(&self) -> Vec<Arc<View>> {
+    pub(super) fn broken_views(&self, ignored: &[ObjectId]) -> Vec<Arc<View>> {
         let base = self.base_environment();
-        let mut broken = self.views_without(&self.catalog);
+        let mut broken = self.views_without(&self.catalog, ignored);
         broken.retain(|view| match base.catalog.relation(view.id) {
             Some(Relation::View(before)) => prepare_view(before, base).is_ok(),
             _ => true,
@@ -214,13 +214,13 @@ impl Change<'_> {
     }
 
     /// Returns the views whose queries are not valid with another catalogue.
-    pub(super) fn views_without(&self, catalog: &Catalog) -> Vec<Arc<View>> {
+    pub(super) fn views_without(&self, catalog: &Catalog, ignored: &[ObjectId]) -> Vec<Arc<View>> {
         let environment = Environment {
             catalog,
             ..self.environment()
         };
         views(catalog)
-            .filter(|view| prepare_view(view, &environment).is_err())
+            .filter(|view| !ignored.contains(&view.id) && prepare_view(view, &environment).is_err())
             .cloned()
             .collect()
     }

@@ -1,6 +1,7 @@
 //! Analysis of expressions: the types of literals, and the conversions of operands.
 
 use pyralog_parser::ast::{Expr, ExprKind, Indirection, TypeName};
+use pyralog_types::size::text_bytes;
 use pyralog_types::{Datum, Name, SqlError};
 
 use super::namespace::Namespace;
@@ -24,6 +25,9 @@ pub(super) struct Analyzer<'b> {
     pub(super) scope: &'b Scope<'b>,
     pub(super) namespace: &'b Namespace<'b>,
 }
+
+/// Memory for each byte of the text of a node: the tree, its copies, and the output.
+const BYTES_PER_TEXT_BYTE: usize = 16;
 
 /// Expression with its type.
 #[derive(Clone)]
@@ -119,7 +123,19 @@ impl Analyzer<'_> {
         }
     }
 
+    /// Copies an expression that is printed twice. Nested copies grow exponentially, so each reserves its memory.
+    pub(super) fn copy(&self, node: &Node) -> Result<Node, SqlError> {
+        self.environment().session.count_step()?;
+        self.context
+            .binder
+            .reserve(BYTES_PER_TEXT_BYTE * format!("{node:?}").len())?;
+        Ok(node.clone())
+    }
+
     pub(super) fn constant(&self, datum: &Datum, sql_type: &SqlType) -> Analyzed {
+        self.context
+            .binder
+            .reserve(BYTES_PER_TEXT_BYTE * text_bytes(datum))?;
         let environment = Environment {
             search_path: self.printed_path(),
             ..*self.environment()

@@ -209,7 +209,7 @@ impl Analyzer<'_> {
                     .iter()
                     .position(|argument| argument.value == syntax.expr)
                 {
-                    key.value = arguments[index].clone();
+                    key.value = self.copy(&arguments[index])?;
                 }
             }
         }

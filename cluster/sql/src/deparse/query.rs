@@ -309,7 +309,7 @@ impl Analyzer<'_> {
     /// Analyzes a key in which numbers and names of output columns mean their expressions.
     fn output_key(&self, expr: &Expr, items: &[Item]) -> Result<Node, SqlError> {
         match find_output(expr, items.iter().map(|item| item.name.as_str())) {
-            Some(index) => Ok(items.get(index).ok_or_else(unprintable)?.value.clone()),
+            Some(index) => self.copy(&items.get(index).ok_or_else(unprintable)?.value),
             None => self.key(expr),
         }
     }

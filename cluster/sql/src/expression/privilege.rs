@@ -84,7 +84,7 @@ fn privileges_of_kind(kind: &str) -> (Privileges, Privileges) {
         ),
         "sequence" => (ObjectClass::Sequence.privileges(), Privileges::NONE),
         "schema" => (ObjectClass::Schema.privileges(), Privileges::USAGE),
-        "database" => (ObjectClass::Database.privileges(), Privileges::NONE),
+        "database" => (ObjectClass::Database.privileges(), Privileges::CONNECT),
         "function" => (Privileges::EXECUTE, Privileges::EXECUTE),
         "tablespace" => (Privileges::CREATE, Privileges::NONE),
         _ => (Privileges::USAGE, Privileges::USAGE),

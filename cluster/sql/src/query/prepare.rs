@@ -21,7 +21,7 @@ use crate::expression::{Evaluator, Expression, TypedExpression, output_text};
 use crate::position::Locate as _;
 use crate::privilege::{RelationAccess, check_accesses};
 use crate::query::Locking;
-use crate::session::Environment;
+use crate::session::{Environment, ScratchPlans};
 use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::{with_depth, with_reserved_depth};
 
@@ -123,10 +123,11 @@ pub fn prepare_view(view: &View, environment: &Environment<'_>) -> Result<Prepar
         search_path: &view.search_path,
         ..*environment
     };
+    let _scratch = ScratchPlans::new(environment.session);
     environment.session.charge_binding(&view.query)?;
     let query = parse_query(&view.query)?;
     let mut binder = Binder::of_definition(&environment);
-    binder.is_shared_view = environment.catalog.is_shared() && view.id >= ObjectId::FIRST_USER;
+    binder.is_shared_view = crate::shared::is_shared_view(view, environment.catalog);
     bind_with(&query, binder, BoundQuery::finish_types, Ok)
 }
 

@@ -810,3 +810,22 @@ fn rewrite_cannot_orphan_the_rows_of_another_owner() {
     );
     assert_rejected(&mut database, WRITER, &command, "23503");
 }
+
+#[test]
+fn view_cannot_borrow_the_key_of_its_reader() {
+    let schema = "create table deal (id int primary key, price int private to reader); grant all on deal to public; create view v as table deal";
+    let mut database = freight(schema);
+    run(
+        &mut database,
+        OWNER,
+        "table v; alter view v owner to reader; table v; alter view v owner to writer",
+    )
+    .unwrap();
+    assert_eq!(
+        run(&mut database, OWNER, "table v")
+            .unwrap_err()
+            .state()
+            .code(),
+        "42501"
+    );
+}

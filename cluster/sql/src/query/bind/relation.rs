@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pyralog_parser::ast::AsOf;
 use pyralog_parser::parse_query;
+use pyralog_tables::unsupported;
 use pyralog_types::{Datum, SqlError, SqlState};
 
 use super::from::{Factor, output_columns};
@@ -56,6 +57,9 @@ impl Context<'_> {
                     let message = format!("system relation \"{name}\" has no earlier versions");
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
+                if self.binder.is_shared_view && name != "pyralog_members" {
+                    return Err(unsupported(format!("a view of {name}")));
+                }
                 check_system_relation(name, self.binder.role, environment.catalog)?;
                 let (plan, columns) = match relation {
                     SystemRelation::Rows(relation) => {
@@ -75,6 +79,9 @@ impl Context<'_> {
                     environment.check_schema(schema)?;
                 }
                 let found = find_relation(environment, object)?;
+                if self.binder.is_shared_view && found.id().is_temporary() {
+                    return Err(unsupported("a view of a temporary relation"));
+                }
                 self.binder.require(found.id(), Privileges::SELECT);
                 self.check_lockable(found)?;
                 let schema = environment.catalog.schema(found.schema());
@@ -130,7 +137,7 @@ impl Context<'_> {
         binder.as_of = as_of;
         binder.role = owner;
         binder.is_view = true;
-        binder.is_shared_view = environment.catalog.is_shared() && view.id >= ObjectId::FIRST_USER;
+        binder.is_shared_view = crate::shared::is_shared_view(view, environment.catalog);
         binder.next_cte.set(self.binder.next_cte.get());
         binder.depth.set(self.binder.depth.get());
         binder.size.set(self.binder.size.get());
@@ -147,6 +154,11 @@ impl Context<'_> {
         self.binder.size.set(binder.size.get());
         self.binder.reserved_bytes.set(binder.reserved_bytes.get());
         let accesses = binder.accesses.take();
+        if binder.is_shared_view {
+            accesses.iter().try_for_each(|access| {
+                crate::shared::check_view_source(view, access.relation, environment.catalog)
+            })?;
+        }
         if binder.as_of.is_some() {
             // Earlier rows may pass conditions that hide them now, so the view lends no privileges.
             for access in &accesses {

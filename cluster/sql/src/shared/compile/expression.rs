@@ -13,7 +13,7 @@ use crate::sql_type::{SqlType, TypeModifier};
 use crate::stack::with_depth;
 use crate::write::bind_rule;
 
-const ZONE_HINT: &str = "Its result depends on the time zone. Convert with AT TIME ZONE 'UTC'.";
+const ZONE_HINT: &str = "Its result depends on the time zone. Convert with AT TIME ZONE 'UTC': for example, current_date becomes (now() AT TIME ZONE 'UTC')::date.";
 
 /// Compiles an expression over the columns of a table, optionally as the value of one of them.
 pub fn compile_expression(

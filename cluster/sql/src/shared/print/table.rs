@@ -90,13 +90,13 @@ impl Names<'_> {
         new: &Column,
         table: ObjectId,
     ) -> Result<Vec<String>, SqlError> {
-        // The readers cannot change, and the value of older rows only if all rows are printed.
+        // The readers cannot change, and the value of older rows only with a rewrite.
         let Column {
             name,
             value_type,
             is_nullable,
             source,
-            missing: _,
+            missing,
             readers: _,
         } = new;
         let (column, mut actions) = (quote_identifier(name), Vec::new());
@@ -106,7 +106,7 @@ impl Names<'_> {
                 quote_identifier(&old.name)
             ));
         }
-        if old.value_type != *value_type {
+        if old.value_type != *value_type || old.missing != *missing {
             actions.push(format!(
                 "ALTER {column} TYPE {}",
                 self.type_name(*value_type)?

@@ -128,7 +128,11 @@ impl Database {
     }
 
     pub(super) fn query(&self, text: &str) -> Result<Vec<Vec<Datum>>, SqlError> {
-        Ok(self.0.run(MEMBERS[OWNER], text)?.1)
+        let owner = self
+            .catalog()
+            .members()
+            .find(|member| self.catalog().is_owner(*member));
+        Ok(self.0.run(owner.unwrap(), text)?.1)
     }
 
     /// Returns the change that inserts or replaces a row. The number is its key in a table without one.

@@ -11,7 +11,7 @@ const HASH = "01".repeat(32);
 const GROTH16 = "00".repeat(128);
 const TOKEN = 1_000_000_000n;
 /** Command that creates a shared database: changes by vote, no definitions. */
-const CREATE_DATABASE = new Uint8Array(6);
+const CREATE_DATABASE = Uint8Array.of(1, 0, 0, 0, 0, 0, 0);
 
 /** Returns `{ action, failure }` in the order in which a development account must send them. */
 export async function listActions(node, account) {

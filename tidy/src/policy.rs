@@ -250,8 +250,8 @@ impl Policy {
 
     /// Reports whether its tests and benches may depend on a crate of `other`.
     pub(crate) fn tests_may_use(&self, other: Component) -> bool {
-        // The tests of the ledger run the sequencer of rollups, which depends on the ledger, and compile SQL.
-        let is_within_chain = matches!((self.component, other), (Chain, Chain | Sql));
+        // The tests of the ledger run the sequencer of rollups, which depends on the ledger, and build commands.
+        let is_within_chain = matches!((self.component, other), (Chain, Chain | Sql | Records));
         matches!(other, Sim | Seeds | TestSupport) || is_within_chain || self.may_use(other)
     }
 

@@ -2,8 +2,6 @@
 
 mod attacks;
 mod costs;
-#[path = "../../../primitives/tests/formats/counting_allocator.rs"]
-mod counting_allocator;
 mod database;
 mod expressions;
 mod fuzz;

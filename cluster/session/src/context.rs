@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use pyralog_catalog::SystemTables;
 use pyralog_pgwire::{Interrupt, ScramVerifier};
+use pyralog_primitives::Height;
 use pyralog_pyramid::SequenceState;
 use pyralog_sql::catalog::{Catalog, Name, ObjectId, Privileges, Relation, Sequence};
 use pyralog_sql::lock::{LockStatus, RowLockOutcome, RowLockRequest, TableLock};
@@ -18,6 +19,7 @@ use pyralog_sql::{
     Route, Session as _, SettingInfo, StatementStatus, SystemCatalog, SystemRelation,
     TableLockMode, TransactionModes,
 };
+use pyralog_tables::CompiledCatalog;
 use pyralog_types::{Datum, MemoryPool, PoolShare, SqlError, SqlState, Text, TimeZone, Timestamp};
 use tokio::task::{JoinSet, block_in_place};
 
@@ -586,6 +588,14 @@ impl pyralog_sql::Session for Context<'_> {
         if let Some(memory) = &mut *self.binding_memory.borrow_mut() {
             memory.shrink(memory.bytes().saturating_sub(bytes));
         }
+    }
+
+    fn catalog_at(&self, height: Height) -> Result<Option<Arc<CompiledCatalog>>, SqlError> {
+        self.client
+            .database
+            .snapshot()?
+            .shared_rows()
+            .catalog_at(height)
     }
 
     fn memory_pool(&self) -> Option<&MemoryPool> {

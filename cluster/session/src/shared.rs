@@ -220,7 +220,7 @@ impl Database {
 }
 
 impl Snapshot {
-    fn shared_rows(&self) -> &SharedRows {
+    pub(crate) fn shared_rows(&self) -> &SharedRows {
         self.rows.shared().expect("the database is shared")
     }
 }

@@ -6,6 +6,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use pyralog_primitives::Height;
+use pyralog_tables::CompiledCatalog;
 use pyralog_types::storage::{History, Storage};
 use pyralog_types::{Datum, MemoryPool, SqlError, SqlState, TimeZone, Timestamp};
 
@@ -78,6 +80,11 @@ pub trait Session {
     /// Returns the names of the databases that the server has.
     fn database_names(&self) -> Result<Vec<String>, SqlError> {
         Ok(Vec::new())
+    }
+
+    /// Returns the catalogue of a shared database after a block; `None` if the database did not exist.
+    fn catalog_at(&self, _height: Height) -> Result<Option<Arc<CompiledCatalog>>, SqlError> {
+        Err(SqlError::unsupported("AS OF HEIGHT"))
     }
 
     /// Returns a setting as text.

@@ -19,12 +19,11 @@ use pyralog_tables::{
 };
 use pyralog_types::{ColumnOrder, Datum, IndexId, KeyBuilder, SqlError, encode_cell};
 
-use super::counting_allocator::peak_bytes_of;
 use crate::action_chain::BALANCE;
 use crate::fixtures::{MemoryStore, address, body, commit_next_block, genesis, key, new_ledger};
 
 /// Memory of a command, as the specification promises it.
-const MEMORY_BYTES_MAX: usize = 64 << 20;
+const MEMORY_BYTES_MAX: u64 = 64 << 20;
 pub(super) const COMPUTE_MAX: Compute = Compute::new(50_000_000);
 pub(super) const LEDGER_BYTES_MAX: ByteCount = ByteCount::new(1 << 30);
 const NAME: Name = Name::from_static("test");
@@ -177,8 +176,16 @@ impl Database {
             time: TIME,
             compute_max: COMPUTE_MAX,
         };
-        let (cold, bytes) =
-            peak_bytes_of(|| execute(command, &context, &self.0, &mut CatalogCache::default()));
+        let mut cold = None;
+        let memory = allocation_counter::measure(|| {
+            cold = Some(execute(
+                command,
+                &context,
+                &self.0,
+                &mut CatalogCache::default(),
+            ));
+        });
+        let (cold, bytes) = (cold.unwrap(), memory.bytes_max);
         assert!(
             bytes <= MEMORY_BYTES_MAX && cold.0 <= COMPUTE_MAX,
             "{bytes} bytes"

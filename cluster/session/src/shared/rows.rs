@@ -12,6 +12,7 @@ use pyralog_sql::shared::SharedStorage;
 use pyralog_tables::{
     Commit, CompiledCatalog, DatabaseReader, Metadata, Read, ReaderSecret, SharedCommand, Step,
 };
+use pyralog_types::SqlError;
 use pyralog_types::storage::{
     Direction, History, KeyRange, RetainedVersions, RowVersion, Storage, StorageError, StoredRow,
 };
@@ -108,6 +109,20 @@ impl SharedRows {
             .compiled
             .as_ref()
             .expect("the database is shared")
+    }
+
+    pub(crate) fn catalog_at(
+        &self,
+        height: Height,
+    ) -> Result<Option<Arc<CompiledCatalog>>, SqlError> {
+        let state = self.state.at(height);
+        Ok(match state.metadata()? {
+            Some(metadata) if metadata.catalog_version == self.catalog.version => {
+                self.catalog.compiled.clone()
+            }
+            Some(metadata) => Some(Arc::new(CompiledCatalog::load(&state, &metadata)?)),
+            None => None,
+        })
     }
 
     pub(crate) fn storage(&self) -> SharedStorage<'_> {

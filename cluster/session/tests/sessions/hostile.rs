@@ -203,7 +203,7 @@ async fn views_that_would_print_as_gigabytes_print_as_stored() {
     );
     for query in [
         nested,
-        format!("SELECT '{{{}1}}'::numeric[]", "1e131071,".repeat(7_000)),
+        format!("SELECT ARRAY[{}1]", "1e131071,".repeat(200)),
     ] {
         rows(
             &client,

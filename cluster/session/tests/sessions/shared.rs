@@ -100,6 +100,19 @@ async fn as_of_height_reads_earlier_rows() {
     );
     assert!(rows(&client, "table t as of height 6").await.is_err());
     assert!(rows(&client, "select * from history('t')").await.is_err());
+    rows(
+        &client,
+        "alter table t alter id type bigint, add note text default 'x'",
+    )
+    .await
+    .unwrap();
+    assert_eq!(
+        rows(&client, "select * from t as of height 2 where id = 1")
+            .await
+            .unwrap(),
+        "1|0|x"
+    );
+    assert_eq!(failure(&client, "table t as of height 1").await, "42P01");
 }
 
 #[tokio::test(flavor = "multi_thread")]

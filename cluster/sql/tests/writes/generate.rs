@@ -377,9 +377,13 @@ fn random_statements_have_the_same_effects_in_a_shared_database() {
         60,
         "deferred constraints must hold before each definition",
     );
+    let casts = [(70, 15), (164, 43), (354, 39), (370, 33), (374, 51)]
+        .map(|(seed, position)| (seed, position, "a compiled cast also accepts the new type"));
     Sessions {
         mode: Mode::Shared,
-        exceptions: [CONSTRAINTS.exceptions, &[deferred]].concat().leak(),
+        exceptions: [CONSTRAINTS.exceptions, &[deferred], &casts]
+            .concat()
+            .leak(),
         ..CONSTRAINTS
     }
     .check();

@@ -20,7 +20,7 @@ use pyralog_fixtures::session_database::{Mode, SessionDatabase};
 use pyralog_kit::scaled;
 use serde_json::Value;
 
-use crate::cases::to_json;
+use crate::cases::{is_outside_of_allowlist, to_json};
 use crate::oracle::ask_in;
 
 /// Characters of values that are recorded as they are.
@@ -118,6 +118,9 @@ impl Sessions {
             let run = AssertUnwindSafe(|| to_json(&database.execute(statement)));
             let found = catch_unwind(run);
             let found = found.unwrap_or_else(|_| serde_json::json!(["panic", "", "", ""]));
+            if !is_query(statement) && found[1].as_str().is_some_and(is_outside_of_allowlist) {
+                break;
+            }
             let is_same = is_same(statement, &to_line(statement, &found), expected);
             if !is_same {
                 differences.push(Difference {

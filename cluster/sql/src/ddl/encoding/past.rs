@@ -4,6 +4,8 @@ use std::ops::ControlFlow;
 
 use pyralog_primitives::LeafCount;
 use pyralog_records::{ColumnValues, Operation};
+use pyralog_tables::CompiledCatalog;
+use pyralog_tables::form::Object;
 use pyralog_types::storage::{Direction, History, KeyRange};
 use pyralog_types::{ColumnType, Datum, SqlError, decode_cell};
 
@@ -56,6 +58,35 @@ impl PastTable {
             found = Some(Self::read(row.columns, catalog));
         })?;
         found.transpose()
+    }
+
+    /// Returns a table of an earlier shared catalogue, with the current enum types; `None` if it did not exist.
+    pub(crate) fn of_shared(
+        table: ObjectId,
+        then: &CompiledCatalog,
+        current: &CompiledCatalog,
+    ) -> Option<Result<Self, SqlError>> {
+        then.object(table)?;
+        let columns = then.columns(table).map(|(_, object)| match object {
+            Object::Column(column) if current.column_type(column.value_type).is_ok() => {
+                Ok(PastColumn {
+                    column_type: current.column_type(column.value_type).ok(),
+                    missing: then.decode_cell(column.value_type, column.missing.as_deref())?,
+                })
+            }
+            _ => Ok(PastColumn {
+                column_type: None,
+                missing: Datum::Null,
+            }),
+        });
+        let key = Some(then.key_columns(table))
+            .filter(|key| !key.is_empty())
+            .map(to_positions);
+        Some(columns.collect::<Result<_, _>>().map(|columns| Self {
+            version: 1,
+            columns,
+            key,
+        }))
     }
 
     /// Passes all retained definitions of a table to `visit`, the oldest one first.

@@ -7,7 +7,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use pyralog_primitives::{LeafCount, TimestampMs};
+use pyralog_primitives::{Height, LeafCount, TimestampMs};
 use pyralog_records::{ColumnValues, Operation};
 use pyralog_types::storage::{History, RowVersion, StoredRow};
 use pyralog_types::{ColumnType, Datum, SqlError, SqlState, Timestamp, decode_cell};
@@ -183,7 +183,14 @@ impl Past {
             _ => return Err(missing_point()),
         };
         let table = &scan.table;
-        let past = PastTable::at(history, table.id, version, environment.catalog)?;
+        let past = match &environment.catalog.compiled {
+            Some(current) => environment
+                .session
+                .catalog_at(Height::new(version.get()))?
+                .and_then(|then| PastTable::of_shared(table.id, &then, current))
+                .transpose()?,
+            None => PastTable::at(history, table.id, version, environment.catalog)?,
+        };
         let Some(past) = past else {
             if is_shared {
                 let message = format!(

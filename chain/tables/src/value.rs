@@ -94,7 +94,7 @@ fn decoding_cost(column_type: &ColumnType, bytes: usize) -> usize {
         ColumnType::Array(element) => {
             DECODED_BYTE_COST * bytes + bytes / 4 * decoding_cost(element, 0)
         }
-        ColumnType::Numeric(_) | ColumnType::Jsonb => DECODED_BYTE_COST * bytes,
+        ColumnType::Numeric(_) | ColumnType::Jsonb => 2 * DECODED_BYTE_COST * bytes,
         _ => BYTE_COST * bytes,
     }
 }

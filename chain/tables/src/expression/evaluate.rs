@@ -118,10 +118,20 @@ fn cost(function: Function, arguments: &[Datum]) -> usize {
         (Function::Any(_) | Function::All(_), [value, Datum::Array(array)]) => {
             linear() + read_cost(value) * array.elements().len()
         }
-        (Function::Multiply | Function::Divide | Function::Modulo, _) => 3 * linear(),
+        (Function::Multiply | Function::Divide | Function::Modulo | Function::Abs, _) => {
+            3 * linear()
+        }
         (Function::Round | Function::Truncate, [_, Datum::Int4(scale)]) => {
             2 * linear() + BYTE_COST * (scale.unsigned_abs() as usize).min(16_384)
         }
+        (
+            Function::Round
+            | Function::Truncate
+            | Function::Floor
+            | Function::Ceil
+            | Function::Position,
+            _,
+        ) => 4 * linear(),
         // An escape takes six bytes.
         (Function::JsonFieldText, _) => 6 * linear(),
         _ => linear(),

@@ -379,11 +379,12 @@ fn random_statements_have_the_same_effects_in_a_shared_database() {
     );
     let casts = [(70, 15), (164, 43), (354, 39), (370, 33), (374, 51)]
         .map(|(seed, position)| (seed, position, "a compiled cast also accepts the new type"));
+    let mut exceptions = [CONSTRAINTS.exceptions, &[deferred], &casts].concat();
+    // With its compiled check, this session has PostgreSQL's answers.
+    exceptions.retain(|known| known.0 != 191);
     Sessions {
         mode: Mode::Shared,
-        exceptions: [CONSTRAINTS.exceptions, &[deferred], &casts]
-            .concat()
-            .leak(),
+        exceptions: exceptions.leak(),
         ..CONSTRAINTS
     }
     .check();

@@ -1,6 +1,6 @@
 //! Proof file that a table has no row with a primary key.
 //!
-//! One chain proof shows that the state lacks the key. Another one, of the same or a later height, shows that the table
+//! A chain proof shows that the state lacks the key. Another one, of the same or a later height, shows that the table
 //! has had its name and key columns since before that.
 
 use borsh::{BorshDeserialize, BorshSerialize};

@@ -125,7 +125,7 @@ fn search_operation(signature: &Signature, random: &mut Generator) -> (f64, Stri
         if signature.is_regex() {
             nodes[1] = Node::Constant(signature.operands[1], cell(&row[1]));
         }
-        // One call is dominated by decoding, and many by the operation.
+        // Decoding dominates a single call, and the operation dominates many.
         let count = random.pick(&[1, 40]);
         let expression = Expression(
             [
